@@ -29,7 +29,7 @@ SPY = """{
   canvas.scale = function (...factors) { this.canvas.labels = []; scale.apply(this, factors); };
   canvas.fillText = function (text, x, y) {
     const { width, actualBoundingBoxAscent: above, actualBoundingBoxDescent: below } = this.measureText(text);
-    this.canvas.labels.push([text, x, x + width, y - above, y + below]);
+    this.canvas.labels.push([text, x, x + width, y - above, y + below, this.fillStyle]);
     fillText.call(this, text, x, y);
   };
 }"""
@@ -132,12 +132,22 @@ class Page:
         assert size == [WIDTH, HEIGHT], f"{name} needs {size} pixels"
         assert self.get(".machines", "clientHeight") - self.get(".lanes", "clientHeight") < 30, f"{name} wastes room"
         assert not (overlaps := self.evaluate(OVERLAPS)), f"{name}: {overlaps}"
+        self.check_colours(name)
         if program := os.environ.get("MERIDIAN"):
             self.compare(os.path.abspath(program), name)
         for folder in sys.argv[3:]:
             print(f"{name}: the run took {self.get('#status')}")
             shot = self.call("Page.captureScreenshot", format="png")["data"]
             pathlib.Path(folder, f"{name}.png").write_bytes(base64.b64decode(shot))
+
+    def check_colours(self, name: str) -> None:
+        """An interval has a width, and is red only if a clock has left its bound."""
+        red = self.evaluate("getComputedStyle(document.body).getPropertyValue('--fails').trim()")
+        figures = {it["name"]: it["value"] for it in self.evaluate("lastAnswer.figures")}
+        for text, *_, colour in self.get(".lanes", "labels"):
+            if ends := re.match(r"\[(\S+), (\S+)\] ", text):
+                assert ends[1] != ends[2], f"{name}: {text} has no width"
+                assert colour != red or figures["error beyond the bound"] > 0, f"{name}: {text} is red"
 
     def compare(self, program: str, name: str) -> None:
         answer = json.loads(self.evaluate("JSON.stringify(lastAnswer)"))
@@ -195,6 +205,8 @@ def take_the_lessons(page: Page) -> None:
         page.press("#lesson", "ArrowDown")
         page.expect("#solution", "Not solved")
         page.look(f"lesson-{number}")
+        clocks, lanes = (page.get(row, "clientHeight") for row in (".clocks", ".machines"))
+        assert (clocks > lanes) == (number in (3, 9, 10, 11, 12)), f"lesson {number}: clocks {clocks}, lanes {lanes}"
         for key in ["Home"] + ["ArrowRight"] * 6:
             if page.get("#solution").startswith("Not"):
                 page.press("#knobs input", key)

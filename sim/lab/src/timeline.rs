@@ -2,15 +2,18 @@
 
 use crate::picture::decisions::{self, Decision};
 use crate::picture::{Picture, Subject};
+use crate::run::ClockCourse;
 use history::{Cell, Operation};
 use proto::{Key, TxnId};
 use serde::Serialize;
 use sim::internal::{Activity, Hop, Party, Phase, Recording};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use truetime::Verdict;
 
 /// The title of the moment that shows the clocks through the whole run.
 pub const CLOCKS: &str = "The clocks";
+const LEADER: &str = "leader";
 /// A longer run keeps the details that are nearest to its first moment.
 const DETAILS_MAX: usize = 300_000;
 const READINGS_MAX: usize = 4_000;
@@ -38,12 +41,20 @@ pub struct Timeline {
     /// Whether the processes decide by intervals.
     #[serde(skip)]
     pub has_intervals: bool,
+    /// Whether they take the latest time for certain.
+    #[serde(skip)]
+    pub is_hasty: bool,
     /// What has happened in the whole run.
     pub caption: String,
+    /// Those of `parties`, and then the time masters.
     pub lanes: Vec<Lane>,
+    #[serde(skip)]
+    pub parties: Vec<Party>,
     pub transactions: Vec<Transaction>,
     pub faults: Vec<Fault>,
-    pub outages: Vec<[i64; 2]>,
+    /// Start, end and cause.
+    pub outages: Vec<(i64, i64, String)>,
+    polls: Vec<Poll>,
     /// The most telling one is first.
     pub moments: Vec<Moment>,
     bars: Vec<Bar>,
@@ -60,9 +71,7 @@ pub struct Timeline {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Lane {
-    #[serde(skip)]
-    pub party: Party,
-    name: String,
+    pub name: String,
     role: &'static str,
     pub region: String,
     pub clock: Readings,
@@ -72,7 +81,45 @@ pub struct Lane {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Readings(Vec<(i64, Option<[i64; 2]>)>);
 
+/// A poll of the time masters, with intervals relative to true time.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Poll {
+    at: i64,
+    lane: usize,
+    answers: Vec<(Option<[i64; 2]>, Verdict)>,
+    agreed: Option<[i64; 2]>,
+    has_majority: bool,
+}
+
 impl Readings {
+    /// The times without a bound. The last may end at `i64::MAX`.
+    pub fn gaps(&self) -> Vec<Range<i64>> {
+        let ends = self.0.iter().skip(1).map(|next| next.0).chain([i64::MAX]);
+        let gaps = self.0.iter().zip(ends).filter(|((_, interval), _)| interval.is_none());
+        gaps.map(|((start, _), end)| *start..end).collect()
+    }
+
+    /// Each time, and how far the clock is ahead from then on.
+    pub fn errors(&self) -> impl Iterator<Item = (i64, Option<i64>)> {
+        self.0.iter().map(|(at, ends)| (*at, ends.map(|[low, high]| low.midpoint(high))))
+    }
+
+    /// Keeps about `most` readings. A short jump or gap stays, and so does the reading after it.
+    fn thin(&mut self, most: usize) {
+        let reach = |(_, it): &(usize, &(i64, Option<[i64; 2]>))| {
+            it.1.map_or(i64::MAX, |[low, high]| high.max(-low))
+        };
+        let telling = |chunk: &[(i64, Option<[i64; 2]>)]| {
+            let widest = chunk.iter().enumerate().max_by_key(reach).map_or(0, |it| it.0);
+            let kept = BTreeSet::from([0, widest, (widest + 1).min(chunk.len() - 1)]);
+            Vec::from_iter(kept.into_iter().map(|at| chunk[at]))
+        };
+        if self.0.len() > most {
+            self.0 = self.0.chunks(1 + 3 * self.0.len() / most).flat_map(telling).collect();
+        }
+    }
+
     fn lacks_bound(&self, at: i64) -> bool {
         self.0[..self.0.partition_point(|(since, _)| *since <= at)]
             .last()
@@ -122,7 +169,8 @@ pub struct Fault {
 }
 
 /// A time that is worth a look.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Moment {
     pub title: String,
     pub caption: String,
@@ -130,6 +178,10 @@ pub struct Moment {
     pub end: i64,
     /// The transactions of the caption, with their names in it.
     pub subjects: Vec<(usize, String)>,
+    /// Where the cursor stands, unless that is the start.
+    pub cursor: Option<i64>,
+    /// Whether the clocks get most of the height, and not the lanes.
+    pub is_of_clocks: bool,
 }
 
 /// Start, end, transaction, lane, kind and group.
@@ -150,7 +202,6 @@ impl Timeline {
                 Party::Oracle => "oracle",
             };
             Lane {
-                party,
                 name: party.to_string(),
                 role,
                 region: String::new(),
@@ -161,7 +212,8 @@ impl Timeline {
             end: 1 + (during_ns.end - during_ns.start).cast_signed() / 1_000,
             has_bounds: true,
             has_intervals: true,
-            lanes: parties.into_iter().map(lane).collect(),
+            lanes: parties.iter().copied().map(lane).collect(),
+            parties: parties.into_iter().collect(),
             zero_ns: during_ns.start,
             ..Timeline::default()
         }
@@ -173,7 +225,36 @@ impl Timeline {
     }
 
     pub fn lane(&self, party: Party) -> Option<usize> {
-        self.lanes.binary_search_by_key(&party, |lane| lane.party).ok()
+        self.parties.binary_search(&party).ok()
+    }
+
+    pub fn lane_named(&self, name: &str) -> Option<usize> {
+        self.lanes.iter().position(|lane| lane.name == name)
+    }
+
+    /// Gives the lanes their clocks and polls, and adds a lane for each master.
+    pub fn add_clocks(&mut self, clocks: &[ClockCourse], masters: &[ClockCourse]) {
+        self.lanes.extend(masters.iter().map(|master| Lane {
+            name: master.name.clone(),
+            role: "master",
+            region: master.region.clone(),
+            clock: master.notes.readings.clone(),
+        }));
+        let micros = |ends_ns: Option<[i64; 2]>| ends_ns.map(|ends| ends.map(|ns| ns / 1_000));
+        for ClockCourse { name, notes, .. } in clocks {
+            let Some(lane) = self.lane_named(name) else { continue };
+            self.lanes[lane].clock = notes.readings.clone();
+            for poll in &notes.polls {
+                self.polls.push(Poll {
+                    at: self.time(poll.at_ns),
+                    lane,
+                    answers: poll.answers.iter().map(|(ends, it)| (micros(*ends), *it)).collect(),
+                    agreed: micros(poll.agreed),
+                    has_majority: poll.has_majority,
+                });
+            }
+        }
+        self.polls.sort_by_key(|poll| poll.at);
     }
 
     pub fn add(&mut self, client: u32, transaction: Transaction) {
@@ -222,7 +303,9 @@ impl Timeline {
     }
 
     fn add_brackets(&mut self, decisions: Vec<Decision>, transaction: Option<usize>) {
-        for Decision { party, at_ns, ends_ns, by_latest, label } in decisions {
+        for decision in decisions {
+            let Decision { party, at_ns, ends_ns, by_latest, label } =
+                decision.hastened(self.is_hasty);
             let lane = self.lane(party).filter(|_| self.time(at_ns) <= self.end);
             self.brackets.extend(lane.map(|lane| {
                 (
@@ -262,6 +345,7 @@ impl Timeline {
             start,
             end,
             subjects,
+            ..Moment::default()
         });
     }
 
@@ -278,8 +362,9 @@ impl Timeline {
                 .or_insert(position);
         }
         self.messages = hops().filter_map(|hop| self.message(hop, &attempts)).collect();
-        self.bars =
-            recording.phases().iter().filter_map(|phase| self.bar(phase, &attempts)).collect();
+        let gaps = Vec::from_iter(self.lanes.iter().map(|lane| lane.clock.gaps()));
+        let bars = recording.phases().iter().filter_map(|phase| self.bar(phase, &attempts));
+        self.bars = bars.flat_map(|bar| outside(bar, &gaps[bar.3])).collect();
         self.messages.sort_by_key(|message| message.0);
         self.bars.sort_by_key(|bar| bar.0);
         self.add_brackets(decisions::of_leases(recording).collect(), None);
@@ -306,7 +391,7 @@ impl Timeline {
     fn bar(&self, phase: &Phase, attempts: &BTreeMap<TxnId, usize>) -> Option<Bar> {
         let (kind, txn) = match phase.activity {
             Activity::Lease => ("lease", None),
-            Activity::Leading => ("leader", None),
+            Activity::Leading => (LEADER, None),
             Activity::Election => ("election", None),
             Activity::LockWait(txn) => ("lock wait", Some(txn)),
             Activity::Preparing(txn) => ("prepare", Some(txn)),
@@ -321,9 +406,7 @@ impl Timeline {
     }
 
     fn abridge(&mut self) {
-        for Lane { clock: Readings(all), .. } in &mut self.lanes {
-            *all = all.iter().copied().step_by(1 + all.len() / READINGS_MAX).collect();
-        }
+        self.lanes.iter_mut().for_each(|lane| lane.clock.thin(READINGS_MAX));
         let centre = self.moments.first().map_or(0, |moment| moment.start.midpoint(moment.end));
         let starts = self.messages.iter().map(|it| it.0).chain(self.bars.iter().map(|it| it.0));
         let mut distances = Vec::from_iter(starts.map(|start| (start - centre).abs()));
@@ -341,6 +424,18 @@ impl Timeline {
         self.brackets.retain(|bracket| is_kept(bracket.0, bracket.2));
         self.detailed = Some([(centre - reach).max(0), (centre + reach).min(self.end)]);
     }
+}
+
+/// The parts of a bar. A server leads nothing in the `gaps` of its bound.
+fn outside(bar: Bar, gaps: &[Range<i64>]) -> Vec<Bar> {
+    let (start, end, transaction, lane, kind, group) = bar;
+    if kind != LEADER {
+        return vec![bar];
+    }
+    let starts = [start].into_iter().chain(gaps.iter().map(|gap| gap.end.max(start)));
+    let ends = gaps.iter().map(|gap| gap.start.min(end)).chain([end]);
+    let parts = starts.zip(ends).filter(|(start, end)| start < end);
+    parts.map(|(start, end)| (start, end, transaction, lane, kind, group)).collect()
 }
 
 fn list(verb: &str, rows: impl ExactSizeIterator<Item = String>) -> Option<String> {
@@ -363,8 +458,9 @@ impl Exhibit {
             during_ns.clone(),
             recording.hops.iter().flat_map(|hop| [hop.from, hop.to]).collect(),
         );
-        for lane in &mut timeline.lanes {
-            for sample in recording.samples.get(&lane.party).into_iter().flatten() {
+        timeline.is_hasty = picture.is_hasty;
+        for (lane, party) in timeline.lanes.iter_mut().zip(&timeline.parties) {
+            for sample in recording.samples.get(party).into_iter().flatten() {
                 lane.clock.add(
                     (sample.at_ns - during_ns.start).cast_signed(),
                     Some([sample.earliest_ns, sample.latest_ns]),

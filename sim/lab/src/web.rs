@@ -9,12 +9,13 @@ use sha2::{Digest, Sha256};
 
 pub const TIMELINE_STYLE: &str = include_str!("../web/timeline.css");
 
-const TIMELINE: [&str; 8] = [
+const TIMELINE: [&str; 9] = [
     include_str!("../web/dom.js"),
     include_str!("../web/run.js"),
     include_str!("../web/pen.js"),
     include_str!("../web/lanes.js"),
     include_str!("../web/clocks.js"),
+    include_str!("../web/poll.js"),
     include_str!("../web/latency.js"),
     include_str!("../web/zoom.js"),
     include_str!("../web/timeline.js"),

@@ -14,9 +14,9 @@ export function piecesInView(pen, { clock }, last) {
     .filter(({ start, end }) => pen.shows(start, end) && Math.round(pen.x(start)) < Math.round(pen.x(end)));
 }
 
-/** Clocks that are alike in the view share a line. Servers come first. @param {Pen} pen @param {Run} run */
-function distinctClocks(pen, run) {
-  const lanes = ["server", "client"].flatMap((role) => run.lanes.filter((lane) => lane.role === role));
+/** Clocks that are alike in the view share a line. @param {Pen} pen @param {Run} run @param {string[]} roles */
+function distinctClocks(pen, run, roles) {
+  const lanes = roles.flatMap((role) => run.lanes.filter((lane) => lane.role === role));
   const all = lanes.map((lane) => ({ name: lane.name, pieces: piecesInView(pen, lane, run.end) }));
   const alike = Map.groupBy(all, ({ pieces }) => pieces.map((it) => it.ends).join(" "));
   return [...alike.values()].map((same, at) => {
@@ -27,9 +27,10 @@ function distinctClocks(pen, run) {
 
 /** All clocks have one scale, which fits the view. @param {Pen} pen @param {Run} run */
 export function drawClocks(pen, run) {
-  const clocks = distinctClocks(pen, run);
+  const clocks = distinctClocks(pen, run, ["server", "client"]);
+  const liars = distinctClocks(pen, run, ["master"]).filter(({ pieces }) => pieces.some(({ ends }) => ends && (ends[0] > 0 || ends[1] < 0)));
   let [least, most] = [-50, 50];
-  for (const [low, high] of clocks.flatMap((it) => it.pieces).map((it) => it.ends ?? [0, 0])) {
+  for (const [low, high] of [...clocks, ...liars].flatMap((it) => it.pieces).map((it) => it.ends ?? [0, 0])) {
     [least, most] = [Math.min(least, (low - Math.abs(high)) / 2), Math.max(most, (high + Math.abs(low)) / 2)];
   }
   /** @param {number} error */
@@ -49,6 +50,12 @@ export function drawClocks(pen, run) {
       pen.box(start, start, before, y(error) - before);
       before = y(error);
     }
+  }
+  for (const { name, pieces } of liars) {
+    const errors = pieces.flatMap(({ start, end, ends }) => ends ? [{ start, end, top: y((ends[0] + ends[1]) / 2) }] : []);
+    for (const { start, end, top } of errors) pen.use("series-1").box(start, end, top - 1, 3);
+    const { start, top } = errors[Math.floor(errors.length * 0.8)];
+    pen.text(`${name}: lying`, pen.x(start) - pen.widthOf(`${name}: lying`) - 8, top - 6);
   }
   if (worst.miss > 0) pen.use("fails").text(`✗ ${worst.name} beyond ε by ${lengthText(worst.miss)}`, pen.width, 13);
   clocks.reduce((x, { name, colour }) => x + (pen.use(colour).text(`━ ${name}`, x, 13) ? pen.widthOf(`━ ${name}`) + 12 : 0), 4);

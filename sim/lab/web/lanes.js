@@ -2,6 +2,7 @@
 // Draws the lanes. A bracket is the interval that a machine has read, at the true time of its dot.
 
 import { piecesInView } from "./clocks.js";
+import { VERDICTS } from "./poll.js";
 import { bracketText } from "./run.js";
 
 /** @import { Pen } from "./pen.js" */
@@ -24,6 +25,8 @@ const ROW = 13;
 const ROWS_MAX = 6;
 /** The least height of a lane, without the rows of its groups. */
 const LANE_MIN = 40;
+/** The height of a master, and of any lane beside the clocks. */
+const LANE_SLIM = 20;
 /** With more intervals in view, only those of chosen transactions and of leases are drawn. */
 const BRACKETS_MAX = 16;
 /** With more messages in view, only those of chosen transactions and of elections are drawn. */
@@ -33,6 +36,8 @@ const LABELS_MAX = 90;
 export class Lanes {
   /** @type {Map<number, string>} */
   chosen = new Map();
+  /** Whether the lanes leave the height to the clocks, and show only transactions and leaders. */
+  isSlim = false;
   /** What a click can choose: left, right, top and transaction. @type {number[][]} */
   targets = [];
   /** Texts are drawn last, the important ones first. @type {(() => void)[]} */
@@ -54,12 +59,14 @@ export class Lanes {
 
   /** Shares a height among the lanes. Leaders and clients get most of it. @param {number} available */
   fit(available) {
-    const least = this.places.map(({ foot }) => LANE_MIN + (foot > 0 ? foot + ROW : 0));
-    const weights = this.places.map(({ foot }, lane) => foot > 0 ? 3 : this.run.lanes[lane].role === "client" ? 2 : 1);
+    const roles = this.run.lanes.map((lane) => lane.role);
+    const isSlim = roles.map((role) => this.isSlim || role === "master");
+    const least = this.places.map(({ foot }, lane) => isSlim[lane] ? LANE_SLIM + foot : LANE_MIN + (foot > 0 ? foot + ROW : 0));
+    const weights = this.places.map(({ foot }, lane) => isSlim[lane] ? 0 : foot > 0 ? 3 : roles[lane] === "client" ? 2 : 1);
     const [needed, weight] = [least, weights].map((all) => all.reduce((sum, one) => sum + one, 0));
     this.height = 0;
     this.places.forEach((place, lane) => {
-      const height = Math.floor(least[lane] + Math.max(0, available - needed) * weights[lane] / weight);
+      const height = Math.floor(least[lane] + Math.max(0, available - needed) * weights[lane] / (weight || 1));
       Object.assign(place, { top: this.height, height, line: this.height + Math.round((height - place.foot) / 2) });
       this.height += height;
     });
@@ -73,13 +80,14 @@ export class Lanes {
     this.#lines(pen);
     const background = this.#labels.splice(0);
     this.roles.forEach((bar) => this.#role(pen, bar));
-    for (const [start, end, of, lane, kind] of this.phases.filter((bar) => pen.shows(bar[0], bar[1]))) {
+    for (const [start, end, of, lane, kind] of this.phases.filter((bar) => !this.isSlim && pen.shows(bar[0], bar[1]))) {
       this.#bar(pen, [start, end], this.places[lane].line + (kind === "commit wait" ? 1 : -ROW), KINDS[kind], of, kind);
     }
     this.#transactions(pen);
-    this.#brackets(pen);
+    this.#polls(pen);
+    if (!this.isSlim) this.#brackets(pen);
     this.#labels.push(...background);
-    const isComplete = this.#messages(pen);
+    const isComplete = !this.isSlim && this.#messages(pen);
     this.#labels.forEach((write) => write());
     return isComplete;
   }
@@ -112,9 +120,22 @@ export class Lanes {
       pen.use("soft", 0.6).box(...pen.view, line, 1);
       for (const { start, end } of piecesInView(pen, this.run.lanes[lane], this.run.end).filter((it) => !it.ends)) {
         const [left, width] = pen.use("fails").box(start, end, line - 1, 3);
-        this.#labels.push(() => pen.use("fails").text("no bound", left + 4, line + 15, width));
+        this.#labels.push(() => [15, -4].some((y) => pen.use("fails").text("no bound", left + 4, line + y, width)));
       }
     });
+  }
+
+  /** Each poll marks the lanes of its machine and of the masters. @param {Pen} pen */
+  #polls(pen) {
+    for (const { at, lane, answers } of this.run.polls.filter((poll) => pen.shows(poll.at, poll.at))) {
+      pen.use("ink").box(at, at, this.places[lane].line - 4, 9);
+      answers.forEach(([, verdict], master) => {
+        const { line } = this.places[this.places.length - answers.length + master];
+        pen.use(VERDICTS[verdict][0]);
+        if (verdict === "Rejected") pen.cross(pen.x(at), line);
+        else pen.context.fillRect(pen.x(at) - 1, line - 3, 2, 7);
+      });
+    }
   }
 
   /** @param {Pen} pen */

@@ -29,9 +29,9 @@ export function drawLatency(pen, run) {
     });
   }
   for (let power = high; power >= low; power--) pen.use("soft").text(lengthText(10 ** power), 0, y(power) + 4);
-  for (const [start, end] of run.outages) {
+  for (const [start, end, cause] of run.outages) {
     const [left, width] = pen.use("fails").box(start, end, bottom - 3, 3);
-    pen.text("outage", left + 2, bottom - 6, width);
+    [`outage: ${cause}`, "outage"].some((text) => pen.text(text, left + 2, bottom - 6, width));
   }
   for (const { start, label } of run.faults) pen.use("series-1").text(label, pen.x(start) + 3, 11);
   for (const { time, label } of pen.ticks()) {

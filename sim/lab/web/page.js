@@ -12,7 +12,7 @@ import { Timeline } from "./timeline.js";
 /** @import { Place } from "./timeline.js" */
 /**
  * @typedef {{key: string, label: string, values: string[]}} Knob
- * @typedef {{name: string, question: string, task: string, text: string, knobs: Knob[], opens_at?: string}} Lesson
+ * @typedef {{name: string, question: string, task: string, text: string, knobs: Knob[], opens_at?: string, messages?: string[]}} Lesson
  * @typedef {{text: string, command: string, solution: string | null, verdicts: string, numbers: string, run: Run,
  *   defences: string, values: Record<string, string | null>}} Answer
  */
@@ -141,7 +141,8 @@ function show({ text, command, solution, verdicts, numbers, run, defences, value
   const [focused, scrolled] = [document.activeElement?.id ?? "", main.querySelector(".machines")?.scrollTop ?? 0];
   const wasPlaying = timeline?.isPlaying;
   timeline?.close();
-  timeline = new Timeline(field("timeline"), run, { tools, moved: () => timers.address ??= setTimeout(remember, ADDRESS_MS) });
+  const messages = run.messages.filter((it) => !lesson.messages?.length || lesson.messages.includes(it[5]));
+  timeline = new Timeline(field("timeline"), { ...run, messages }, { tools, moved: () => timers.address ??= setTimeout(remember, ADDRESS_MS) });
   if (place) timeline.place = place;
   else timeline.visit(Math.max(0, run.moments.findIndex((it) => it.title === lesson.opens_at)));
   if (place && wasPlaying) timeline.toggle();

@@ -10,9 +10,11 @@
  * @typedef {[start: number, end: number, of: number | null, from: number, to: number, label: string]} Message
  * @typedef {[at: number, ends: Span, of: number | null, lane: number, byLatest: boolean, label: string]} Bracket
  * @typedef {{label: string, start: number, end: number, lanes: number[]}} Fault
- * @typedef {{title: string, caption: string, start: number, end: number, subjects: [number, string][]}} Moment
+ * @typedef {{title: string, caption: string, start: number, end: number, subjects: [number, string][],
+ *   cursor: number | null, isOfClocks: boolean}} Moment
+ * @typedef {{at: number, lane: number, answers: [Span | null, string][], agreed: Span | null, hasMajority: boolean}} Poll
  * @typedef {{end: number, duration: number, hasBounds: boolean, lanes: Lane[], transactions: Transaction[], bars: Bar[],
- *   messages: Message[], faults: Fault[], outages: Span[], moments: Moment[], detailed: Span | null,
+ *   messages: Message[], faults: Fault[], outages: [number, number, string][], polls: Poll[], moments: Moment[], detailed: Span | null,
  *   brackets: Bracket[], caption: string}} Run
  */
 
@@ -85,6 +87,7 @@ export function nextEvents(run, from, direction, chosen) {
     offer(end, of, () => `“${kind}” ends at ${names[lane]} in g${group}`);
   }
   for (const it of run.brackets) offer(it[0], it[2], () => `the clock of ${names[it[3]]} says ${bracketText(it)}`);
+  for (const { at, lane } of run.polls) offer(at, null, () => `a poll of ${names[lane]} ends`);
   run.transactions.forEach(({ start, end, lane, name }, position) => {
     offer(Math.max(start, 1), position, () => `${names[lane]} begins “${name}”`);
     offer(end, position, () => transactionText(run, position));

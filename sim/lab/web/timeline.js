@@ -7,6 +7,7 @@ import { button, h } from "./dom.js";
 import { KINDS, Lanes } from "./lanes.js";
 import { drawLatency } from "./latency.js";
 import { Pen } from "./pen.js";
+import { drawPoll, pollAt, pollHeight, pollView } from "./poll.js";
 import { instantText, lengthText, nextEvents, stateText, transactionText } from "./run.js";
 import { listenForZoom } from "./zoom.js";
 
@@ -23,6 +24,8 @@ export class Timeline {
   view = [0, 1];
   cursor = 0;
   #caption = "";
+  /** Whether the last moment was that of the clocks. */
+  #isOfClocks = false;
   /** When the last frame was played. @type {number | null} */
   #playedAt = null;
   #frame = 0;
@@ -30,6 +33,7 @@ export class Timeline {
   #axis = h("canvas", { className: "axis" });
   #latency = h("canvas", { className: "latency", role: "img", ariaLabel: "Latency over the whole run" });
   #clocks = h("canvas", { className: "clocks", role: "img", ariaLabel: "The error of each clock, and its ε" });
+  #poll = h("canvas", { className: "poll", role: "img", ariaLabel: "The answers of the time masters in the poll at the cursor" });
   #machines = h("div", { className: "row machines" });
   #window = h("div", { className: "window" });
   #hint = h("span", { className: "hint" });
@@ -44,6 +48,7 @@ export class Timeline {
    * @param {{tools: (lane: Lane) => Node[], moved: () => void}} [page] the laboratory's page, unless this is a report
    */
   constructor(root, run, page) {
+    this.root = root;
     this.run = run;
     this.page = page;
     this.lanes = new Lanes(run);
@@ -56,10 +61,12 @@ export class Timeline {
       this.#toolbar(),
       h("div", { className: "row" }, h("small", {}, "Latency in the whole run. Blue: writes. Green: reads. Red: anomalies. ×: failed."), h("div", {}, this.#latency, this.#window)),
       this.#machines,
-      h("div", { className: "row" }, h("small", {}, h("strong", {}, "Clocks"), " Line: the error. Band: ±ε. Up is ahead."), this.#clocks),
+      h("div", { className: "row errors" }, h("small", {}, h("strong", {}, "Clocks"), " Line: the error. Band: ±ε. Up is ahead."), this.#clocks),
+      ...run.polls.length > 0 ? [h("div", { className: "row" }, h("small", {}, h("strong", {}, "The poll at ▼"), " Each answer, with its round trip. Right is ahead."), this.#poll)] : [],
       legend(),
       this.#story,
     );
+    if (run.polls.length > 0) this.#poll.style.height = `${pollHeight(run)}px`;
     this.#fit();
     this.#listen();
     this.visit(0);
@@ -84,11 +91,17 @@ export class Timeline {
   #names() {
     return this.run.lanes.map((lane, at) => {
       const name = h("div", { title: `${lane.role} ${lane.name} ${lane.region}` }, h("strong", {}, lane.name), ` ${lane.region} `, this.states[at]);
-      return h("div", { className: "machine" }, name, ...this.page?.tools(lane) ?? []);
+      return h("div", { className: "machine" }, name, h("span", {}, ...this.page?.tools(lane) ?? []));
     });
   }
 
+  /** The clocks get the height while their moment is in view. Closer up, the lanes need it. */
+  #wantsSlimLanes() {
+    return this.#isOfClocks && this.view[1] - this.view[0] > this.run.end / 4;
+  }
+
   #fit() {
+    this.root.classList.toggle("of-clocks", this.lanes.isSlim = this.#wantsSlimLanes());
     this.lanes.fit(this.#machines.clientHeight - this.#axis.clientHeight - 1);
     this.#canvas.style.height = `${this.lanes.height}px`;
     this.names.forEach((element, lane) => element.style.height = `${this.lanes.places[lane].height}px`);
@@ -148,7 +161,8 @@ export class Timeline {
     this.#show(...view);
     this.#point(cursor, chosen.filter(([position]) => position < this.run.transactions.length));
     const moments = this.run.moments.filter((it) => String(it.subjects) === String(chosen));
-    this.#caption = moments.find((it) => chosen.length > 0 || Math.max(0, it.start) === cursor)?.caption ?? "";
+    const moment = moments.find((it) => chosen.length > 0 || (it.cursor ?? Math.max(0, it.start)) === cursor);
+    [this.#caption, this.#isOfClocks] = [moment?.caption ?? "", moment?.isOfClocks ?? false];
   }
 
   get isPlaying() {
@@ -157,9 +171,10 @@ export class Timeline {
 
   /** Shows a moment, or the whole run if there is no such moment. @param {number} position */
   visit(position) {
-    const { start, end, subjects, caption } = this.run.moments[position] ?? { start: 0, end: this.run.end, subjects: [], caption: this.run.caption };
-    this.place = { view: [start, end + (end - start) / 14], cursor: start, chosen: subjects };
-    [this.#caption, this.#moments.selectedIndex] = [caption, position];
+    const whole = { start: 0, end: this.run.end, subjects: [], caption: this.run.caption, cursor: null, isOfClocks: false };
+    const { start, end, subjects, caption, cursor, isOfClocks } = this.run.moments[position] ?? whole;
+    this.place = { view: [start, end + (end - start) / 14], cursor: cursor ?? start, chosen: subjects };
+    [this.#caption, this.#moments.selectedIndex, this.#isOfClocks] = [caption, position, isOfClocks];
   }
 
   /** @param {number} factor @param {number} at the part of the width that stays; by default the cursor */
@@ -243,9 +258,12 @@ export class Timeline {
   }
 
   #draw() {
+    if (this.lanes.isSlim !== this.#wantsSlimLanes()) this.#fit();
     const [pen, axis] = [new Pen(this.#canvas, this.view), new Pen(this.#axis, this.view)];
     const isComplete = this.lanes.draw(pen);
     drawClocks(new Pen(this.#clocks, this.view), this.run);
+    const poll = pollAt(this.run, this.cursor);
+    if (poll) drawPoll(new Pen(this.#poll, pollView(poll)), this.run, poll);
     if (this.isPlaying) pen.use("page", 0.8).box(this.cursor, Infinity, 0, pen.height);
     pen.use("ink").box(this.cursor, this.cursor, 0, pen.height);
     if (axis.shows(this.cursor, this.cursor)) axis.use("ink").text(`▼ ${instantText(this.cursor)}`, axis.x(this.cursor) - 4, 14);

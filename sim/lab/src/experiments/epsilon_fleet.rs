@@ -12,7 +12,7 @@ use crate::{LabError, Parameter, Progress, Setup};
 use rand::Rng;
 use sim::world::stream;
 use std::ops::Range;
-use truetime::daemon::DaemonConfig;
+use truetime::daemon::{Daemon, DaemonConfig};
 use truetime::internal::SmallRng;
 
 pub const EXPERIMENT: Prepared = Prepared {
@@ -118,7 +118,8 @@ fn measure(machine: u64, setup: &Setup) -> Vec<Sample> {
     let masters = (1..=MASTER_DISTANCES.len()).map(|number| format!("m{number}")).collect();
     let poll_ns = ms_ns(1e3 * setup.get("poll"));
     let config = DaemonConfig { poll_ns, ..DaemonConfig::new(masters, rng.random()) };
-    let mut poller = Poller::new(config, ZERO_NS - 5 * MINUTE_NS - rng.random_range(0..poll_ns));
+    let mut poller =
+        Poller::new(Daemon::new(config), ZERO_NS - 5 * MINUTE_NS - rng.random_range(0..poll_ns));
     let drift = rng.random_range(-50e-6..50e-6);
     let mut host = Host { setup, centre: machine % CENTRES, drift, queue_ms: 0.0, rng };
     let mut samples = Vec::new();

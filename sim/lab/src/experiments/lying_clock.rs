@@ -217,7 +217,7 @@ fn work(
     }
     let track = track.lock();
     outcome.story = story::first(&track, &stage.world);
-    course.exhibit = story::exhibit(&track, &mut stage.world);
+    course.exhibit = story::exhibit(&track, &mut stage.world, None);
     let since_s = |at_ns: u64| (as_ms(at_ns) - as_ms(lies_since_ns.unwrap_or(began_ns))) / 1e3;
     let disorders = external_consistency::disorders(&track.history);
     course.violations_s = disorders.iter().map(|pair| since_s(pair.later.began_ns)).collect();

@@ -127,7 +127,7 @@ fn observe(point: Point) -> Result<(Outcome, Option<Exhibit>), Violation> {
         leader_changes: stage.world.tally().leader_changes - changes,
         story: story::first(&track, &stage.world),
     };
-    Ok((outcome, story::exhibit(&track, &mut stage.world)))
+    Ok((outcome, story::exhibit(&track, &mut stage.world, Some(epsilon_ns))))
 }
 
 impl Experiment for NoWait {

@@ -6,8 +6,6 @@ use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
-use proto::NodeId;
-use sim::internal::Party;
 use std::ops::Range;
 
 pub const EXPERIMENT: Prepared = Prepared {
@@ -37,7 +35,7 @@ fn epsilons(outcome: &Outcome) -> Vec<(f64, f64)> {
     outcome
         .clocks
         .iter()
-        .filter(|clock| clock.party == Party::Server(NodeId(1)))
+        .filter(|clock| clock.name == "n1")
         .flat_map(|clock| clock.epsilon.clone())
         .collect()
 }

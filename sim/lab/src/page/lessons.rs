@@ -16,9 +16,11 @@ pub struct Lesson {
     pub name: &'static str,
     question: &'static str,
     task: &'static str,
-    text: &'static str,
+    pub text: &'static str,
     /// The title of the moment to show first. If a run lacks it, that is the most telling one.
     opens_at: &'static str,
+    /// The only messages that the page draws. Empty for all.
+    messages: &'static [&'static str],
     pub knobs: [Knob; 1],
     #[serde(skip)]
     is_solved: fn(&Study) -> bool,
@@ -43,7 +45,7 @@ impl Lesson {
 pub struct Knob {
     pub key: &'static str,
     label: &'static str,
-    values: &'static [&'static str],
+    pub values: &'static [&'static str],
 }
 
 /// The scenario and the sliders outside the lessons.
@@ -72,8 +74,9 @@ pub static LESSONS: [Lesson; 12] = [
         name: "commit-wait",
         question: "Why commit wait?",
         task: "c1 writes x, and then tells c2 to read it. Every clock keeps its bound, but c2 \
-            misses the write. Compare the two timestamps (▲). Then make c2 see the write.",
+            misses the write. Each takes the latest time of its interval for certain: compare the two timestamps (▲). Then make c2 see the write.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/commit-wait.toml"),
         knobs: [Knob { key: "commit_wait", label: "Commit wait", values: &["false", "true"] }],
         is_solved: |run| is_good(run, CONSISTENCY),
@@ -87,6 +90,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "All clocks claim ε = 4 ms, but that of n1 is ahead. Find the smallest offset \
             at which c2 misses the write.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/lying-clock.toml"),
         knobs: [Knob {
             key: "offset",
@@ -106,6 +110,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "The clock of n1 gains 3 ms a second. Find the smallest ε that it keeps for the \
             whole run, and watch the commit wait.",
         opens_at: CLOCKS,
+        messages: &[],
         text: include_str!("../../lessons/honest-bound.toml"),
         knobs: [Knob {
             key: "epsilon",
@@ -123,6 +128,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "The leader crashes after one second. See what the election waits for. Then \
             find the longest lease that keeps the outage below 1.4 s.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/lease.toml"),
         knobs: [Knob {
             key: "lease",
@@ -140,6 +146,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "Two servers crash. The leader lives, but commits nothing. Add replicas until \
             the outage is gone.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/majority.toml"),
         knobs: [Knob { key: "replicas", label: "Replicas", values: &["3", "4", "5"] }],
         is_solved: |run| is_good(run, AVAILABILITY),
@@ -152,6 +159,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "A client in us writes to two groups. Step through both phases of its commit. \
             Then move the second leader, until the commit takes less than 200 ms.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/two-phases.toml"),
         knobs: [Knob {
             key: "cluster.leaders.2",
@@ -169,6 +177,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "Two doctors, a and b, are on call. Each sees that the other is, and leaves. No \
             clock is wrong. Keep one of them on call.",
         opens_at: "",
+        messages: &["read", "lock and read", "rows", "commit", "committed", "aborted"],
         text: include_str!("../../lessons/write-skew.toml"),
         knobs: [Knob {
             key: "isolation",
@@ -186,6 +195,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "The nearest follower is 40 ms away. Improve the clocks, and find the largest ε \
             with which a write is as fast as with the best clock.",
         opens_at: "",
+        messages: &[],
         text: include_str!("../../lessons/continents.toml"),
         knobs: [Knob {
             key: "epsilon",
@@ -206,6 +216,7 @@ pub static LESSONS: [Lesson; 12] = [
             latency above. Find the longest pause between polls that keeps the mean commit \
             wait below 4 ms.",
         opens_at: CLOCKS,
+        messages: &[],
         text: include_str!("../../lessons/sawtooth.toml"),
         knobs: [Knob {
             key: "poll",
@@ -221,8 +232,9 @@ pub static LESSONS: [Lesson; 12] = [
         name: "lying-masters",
         question: "How many masters outvote two liars?",
         task: "The masters m1 and m2 drift away together, and all clocks follow them out of \
-            their bounds. Add honest masters until the clocks are right, and ε stays below 2 ms.",
+            their bounds. Click a time to see its poll. Add honest masters until the clocks are right, and ε stays below 2 ms.",
         opens_at: CLOCKS,
+        messages: &[],
         text: include_str!("../../lessons/lying-masters.toml"),
         knobs: [Knob { key: "masters", label: "Time masters", values: &["3", "4", "5"] }],
         is_solved: |run| is_good(run, CONSISTENCY) && has(run, "largest ε", 0.0..2.0),
@@ -236,6 +248,7 @@ pub static LESSONS: [Lesson; 12] = [
         task: "The clock of the leader n1 jumps ahead, and it does not notice. Reads miss its \
             writes until the end. Let the servers compare their clocks, and see what remains.",
         opens_at: CLOCKS,
+        messages: &[],
         text: include_str!("../../lessons/eviction.toml"),
         knobs: [Knob {
             key: "compare_clocks",
@@ -254,6 +267,7 @@ pub static LESSONS: [Lesson; 12] = [
             each other, and n3 crashes. Find the greatest distance at which the commit wait \
             stays below 15 ms.",
         opens_at: CLOCKS,
+        messages: &[],
         text: include_str!("../../lessons/no-source.toml"),
         knobs: [Knob {
             key: "distance",

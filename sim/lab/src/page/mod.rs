@@ -4,7 +4,7 @@
 //! run is repeated; up to that event it stays the same. `meridian lab serve` answers over HTTP, and
 //! the site in WebAssembly.
 
-mod lessons;
+pub(crate) mod lessons;
 #[cfg(target_family = "wasm")]
 mod wasm;
 

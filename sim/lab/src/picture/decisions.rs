@@ -4,6 +4,8 @@ use super::Subject;
 use sim::history::Kind;
 use sim::internal::{Activity, Party, Phase, Recording};
 
+pub const HASTY: &str = "takes latest for certain";
+
 /// A reading, in absolute time.
 #[derive(Clone, Copy, Debug)]
 pub struct Decision {
@@ -14,6 +16,13 @@ pub struct Decision {
     /// Whether `latest` decides, and not `earliest`.
     pub by_latest: bool,
     pub label: &'static str,
+}
+
+impl Decision {
+    /// Without commit wait, a process takes `latest` for the time, whatever it decides.
+    pub fn hastened(self, is_hasty: bool) -> Decision {
+        if is_hasty { Decision { by_latest: true, label: HASTY, ..self } } else { self }
+    }
 }
 
 fn reading(

@@ -134,6 +134,8 @@ pub struct Picture {
     pub regions: BTreeMap<Party, String>,
     /// Whether the clocks claim to contain true time. If not, no miss is marked.
     pub has_bounds: bool,
+    /// Whether there is no commit wait.
+    pub is_hasty: bool,
     threads: Vec<Thread>,
     lanes: Vec<Lane>,
     /// When the first transaction began.
@@ -159,6 +161,7 @@ impl Picture {
             caption: caption.into(),
             regions: BTreeMap::new(),
             has_bounds: true,
+            is_hasty: false,
             lanes: parties.into_iter().map(lane).collect(),
             threads,
             zero_ns,

@@ -164,24 +164,26 @@ impl Picture {
     }
 
     fn draw_intervals(&self, canvas: &mut Canvas, thread: &Thread, colour: &str) {
+        let decisions = thread.decisions.iter().map(|it| it.hastened(self.is_hasty));
         for Decision { party, at_ns, ends_ns, by_latest, label } in
-            thread.decisions.iter().filter(|_| self.has_bounds)
+            decisions.filter(|_| self.has_bounds)
         {
-            let ([left, right], line) = (ends_ns.map(|ns| self.x(ns)), self.y(*party));
-            let y = line + if *by_latest { -BAND - 6.0 } else { BAND + 6.0 };
+            let ([left, right], line) = (ends_ns.map(|ns| self.x(ns)), self.y(party));
+            let y = line + if by_latest { -BAND - 6.0 } else { BAND + 6.0 };
             canvas.line((left, y), (right, y), colour, "stroke-width=\"2\"");
-            canvas.line((self.x(*at_ns), y), (left, y), colour, "stroke-dasharray=\"1 2\"");
-            [left, right].into_iter().for_each(|x| {
-                canvas.line((x, y - 5.0), (x, y + 5.0), colour, "stroke-width=\"2\"")
-            });
+            canvas.line((self.x(at_ns), y), (left, y), colour, "stroke-dasharray=\"1 2\"");
+            for (x, decides) in [(left, !by_latest), (right, by_latest)] {
+                let width = if decides { "stroke-width=\"5\"" } else { "stroke-width=\"2\"" };
+                canvas.line((x, y - 5.0), (x, y + 5.0), colour, width);
+            }
             canvas.line(
-                (self.x(*at_ns), line),
-                (self.x(*at_ns), y),
+                (self.x(at_ns), line),
+                (self.x(at_ns), y),
                 colour,
                 "stroke-dasharray=\"1 2\"",
             );
             let text = format!("[{:.1}, {:.1}] {label}", self.ms(ends_ns[0]), self.ms(ends_ns[1]));
-            canvas.text((left + 4.0, y + if *by_latest { -6.0 } else { 14.0 }), &text, colour);
+            canvas.text((left + 4.0, y + if by_latest { -6.0 } else { 14.0 }), &text, colour);
         }
     }
 

@@ -10,6 +10,7 @@
 //!   atomically.
 
 mod chart;
+pub(crate) mod clocks;
 pub mod csv;
 mod downsample;
 pub mod files;

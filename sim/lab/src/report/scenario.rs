@@ -1,10 +1,11 @@
 //! The report of a scenario. Every part is derived from one [`Outcome`].
 
+use super::clocks::{self, Span};
 use crate::Report;
-use crate::report::{Axis, Chart, Style, Table, number};
+use crate::report::{Style, Table, number};
 use crate::run::{ClockCourse, Outcome};
-use crate::scenario::{MS, Mix, Ordering, Role, SECOND, Scenario};
-use crate::statistics::{highest, mean, percentile};
+use crate::scenario::{MS, Mix, Ordering, SECOND, Scenario};
+use crate::statistics::{mean, percentile};
 use crate::study::{GROWTH_OF_EPSILON, Study};
 use history::Anomaly;
 
@@ -14,10 +15,6 @@ pub const QUESTION: &str = "What do clients see, and what do they pay, with thes
 /// The chart of latencies, and its series of failed transactions.
 pub const LATENCY: &str = "Latency";
 const FAILED: &str = "failed";
-
-/// The number of clocks in the chart, and of events that are marked.
-const CLOCKS_DRAWN: usize = 3;
-const MARKS_MAX: usize = 8;
 
 /// Formats a measured value, or a dash if there is none.
 pub fn cell(value: f64, decimals: usize) -> String {
@@ -65,8 +62,11 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
     findings(&mut study, scenario, outcome);
     invariants(&mut study, scenario, outcome);
     steps(&mut study, scenario, outcome);
-    clocks(&mut study, scenario, outcome);
+    let anomalies = Vec::from_iter(outcome.anomalies.values().flatten().copied());
+    clocks::add(&mut study, &Span::of(scenario, &outcome.events), &outcome.clocks, &anomalies);
+    clocks::add_masters(&mut study, &Span::of(scenario, &outcome.events), &outcome.masters);
     transactions(&mut study, scenario, outcome);
+    outages(&mut study, outcome);
     schema_changes(&mut study, scenario, outcome);
     groups(&mut study, scenario);
     super::verdicts::add(&mut study, scenario, outcome);
@@ -218,7 +218,7 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
         ),
         Some(clock) => format!(
             "The clock of {} exceeded its bound by up to {} ms.",
-            clock.party,
+            clock.name,
             cell(clock.miss_ms, 3)
         ),
         None if scenario.ordering == Ordering::Oracle => {
@@ -226,24 +226,12 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
         }
         None => "No server or client exceeded its bound.".into(),
     });
-    sentences.extend(wrong_masters(scenario));
-    let unbounded = outcome.clocks.iter().filter(|clock| unbounded_percent(clock) > 0.0).count();
-    if unbounded > 0 {
-        sentences.push(format!("For a time, {unbounded} of the clocks had no bound."));
-    }
+    sentences.extend(clocks::troubles(&outcome.clocks, &outcome.masters));
     sentences.extend(outcome.jumps.iter().map(|(at_ns, by_ns)| {
         let [at, by] = [*at_ns, *by_ns].map(super::verdicts::time);
         format!("At {at}, cluster time jumped forward by {by}.")
     }));
-    let evicted = outcome.clocks.iter().filter_map(|clock| {
-        Some((
-            clock.party,
-            clock.loss.as_ref().filter(|(_, error)| error.status == truetime::Status::Broken)?,
-        ))
-    });
-    sentences.extend(evicted.take(1).map(|(party, (at_ns, error))| {
-        format!("At {}, {party} was evicted: {}.", super::verdicts::time(*at_ns), error.reason)
-    }));
+    sentences.extend(clocks::eviction(&outcome.clocks));
     let longest_ns = outcome.outages.iter().map(|outage| outage.end - outage.start).max();
     sentences
         .extend(longest_ns.map(|ns| format!("An outage lasted {}.", super::verdicts::time(ns))));
@@ -258,27 +246,6 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
 
 fn failed_probes(outcome: &Outcome) -> usize {
     outcome.journal.schema_changes.iter().map(|change| change.failed_probes).sum()
-}
-
-/// A sentence on the time masters that left their bound, if a clock asks them.
-fn wrong_masters(scenario: &Scenario) -> Option<String> {
-    scenario.machines.iter().find_map(|machine| machine.clock.poll_ns)?;
-    let misses_ms = scenario.all(Role::Master).map(|(_, master)| {
-        let clock = &master.clock;
-        let errors = (0..=1_000)
-            .map(|step| scenario.duration_ns * step / 1_000)
-            .map(|at_ns| clock.offset_ns(at_ns) + clock.gained_ns(at_ns));
-        highest(errors.map(|ns| (ns.abs() - clock.epsilon_ns.unwrap_or(0)) as f64 / MS as f64))
-    });
-    let misses_ms: Vec<f64> = misses_ms.collect();
-    let wrong = misses_ms.iter().filter(|ms| **ms > 0.0).count();
-    let all = misses_ms.len();
-    (wrong > 0).then(|| {
-        format!(
-            "{wrong} of {all} time masters missed true time, by up to {} ms.",
-            cell(highest(misses_ms), 3)
-        )
-    })
 }
 
 fn findings(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
@@ -368,75 +335,24 @@ fn steps(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     study.tabulate(table);
 }
 
-fn over_time(title: &str, y: &str, scenario: &Scenario, outcome: &Outcome) -> Chart {
-    let chart = Chart::new(title, Axis::new("time", "s"), Axis::new(y, "ms"));
-    let marks = outcome.events.iter().flat_map(|event| {
-        let name = event.what.label(&scenario.machines);
-        let end = (event.during.end, format!("{name}: end"));
-        [(event.during.start, name), end]
-    });
-    let marks = marks.filter(|(at_ns, _)| *at_ns <= scenario.duration_ns).take(MARKS_MAX);
-    marks.fold(chart, |chart, (at_ns, label)| chart.mark(at_ns as f64 / SECOND as f64, label))
-}
-
-fn unbounded_percent(clock: &ClockCourse) -> f64 {
-    100.0 * clock.error.iter().filter(|point| point.1.is_nan()).count() as f64
-        / clock.error.len() as f64
-}
-
-fn clocks(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
-    let Some(worst) = outcome.clocks.first() else { return };
-    study.figure("error beyond the bound", "ms", worst.miss_ms);
-    study.figure(
-        "largest ε",
-        "ms",
-        highest(outcome.clocks.iter().flat_map(|clock| &clock.epsilon).map(|point| point.1)),
-    );
-    study.figure(
-        "clocks without a bound",
-        "",
-        outcome.clocks.iter().filter(|clock| clock.loss.is_some()).count() as f64,
-    );
-    let mut chart = over_time("The worst clocks", "distance from true time", scenario, outcome)
-        .caption("A clock is honest while its error stays below its ε. In a gap it has no bound.")
-        .series(format!("ε of {}", worst.party), Style::Dashed, worst.epsilon.clone());
-    for clock in outcome.clocks.iter().take(CLOCKS_DRAWN) {
-        chart = chart.series(format!("error of {}", clock.party), Style::Line, clock.error.clone());
+fn outages(study: &mut Study, outcome: &Outcome) {
+    let mut table = Table::new("Outages", &["from (s)", "lasts (s)", "cause"]);
+    for (outage, cause) in outcome.outages.iter().zip(&outcome.causes) {
+        let [from, length] = [outage.start, outage.end - outage.start];
+        let seconds = |ns: i64| cell(ns as f64 / SECOND as f64, 3);
+        table.row(vec![seconds(from), seconds(length), cause.clone()]);
     }
-    if !outcome.anomalies.is_empty() {
-        let cases = outcome.anomalies.values().flatten().map(|at_s| (*at_s, 0.0));
-        chart = chart.series("an anomaly", Style::Points, cases.collect());
+    if !table.rows.is_empty() {
+        study.tabulate(table);
     }
-    study.draw(chart);
-    let columns = [
-        "machine",
-        "region",
-        "largest ε (ms)",
-        "largest error (ms)",
-        "beyond ε (ms)",
-        "no bound (%)",
-    ];
-    let mut table = Table::new("Clocks", &columns);
-    for clock in &outcome.clocks {
-        let [epsilon, error] =
-            [&clock.epsilon, &clock.error].map(|line| cell(highest(line.iter().map(|it| it.1)), 3));
-        table.row(vec![
-            clock.party.to_string(),
-            clock.region.clone(),
-            epsilon,
-            error,
-            cell(clock.miss_ms, 3),
-            cell(unbounded_percent(clock), 1),
-        ]);
-    }
-    study.tabulate(table);
 }
 
 fn transactions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     if outcome.journal.timings.is_empty() {
         return;
     }
-    let mut chart = over_time(LATENCY, "latency", scenario, outcome)
+    let mut chart = Span::of(scenario, &outcome.events)
+        .chart(LATENCY, "latency")
         .caption("One point for each transaction, at its end.");
     let columns = [
         "transaction",

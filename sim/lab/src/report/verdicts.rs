@@ -59,11 +59,11 @@ fn consistency(scenario: &Scenario, outcome: &Outcome) -> (Grade, String) {
         _ if journal.schema_changes.iter().any(|it| it.failed_probes > 0) => {
             "a probe of a schema change failed".into()
         }
-        _ if scenario.workload.has_snapshot_isolation() => {
+        _ if scenario.workload.has_snapshot_isolation() && scenario.workload.setup.is_some() => {
             "snapshot isolation permits some that this check misses".into()
         }
         Some(_) if scenario.has_cluster_time => "two clocks contradicted each other".into(),
-        Some(clock) => format!("the clock of {} exceeded its bound", clock.party),
+        Some(clock) => format!("the clock of {} exceeded its bound", clock.name),
         None => return (Grade::Good, format!("No anomaly in {done}.")),
     };
     (Grade::Doubtful, format!("No anomaly found in {done}, but {doubt}."))

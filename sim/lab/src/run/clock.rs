@@ -1,16 +1,16 @@
 //! The physical clock of a machine: an oscillator with errors, and perhaps a time daemon.
 
+use super::course::Notes;
 use crate::poller::{Environment, Poller};
 use crate::scenario::{ClockSettings, Event, Happening, Role, Scenario};
-use crate::timeline::Readings;
 use parking_lot::Mutex;
 use rand::Rng;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use truetime::Status;
-use truetime::daemon::DaemonConfig;
+use truetime::daemon::{Daemon, DaemonConfig};
 use truetime::internal::SmallRng;
-use truetime::{ClockError, Interval};
+use truetime::{Bound, ClockError, Interval};
 
 pub const PROVIDER: &str = "scenario";
 
@@ -77,21 +77,41 @@ impl Claim {
         }
     }
 
+    /// Both ends, relative to true time.
+    pub fn ends_ns(self) -> [i64; 2] {
+        [-1, 1].map(|side| self.error_ns + side * self.epsilon_ns.cast_signed())
+    }
+
+    pub fn miss_ns(self) -> u64 {
+        self.error_ns.unsigned_abs().saturating_sub(self.epsilon_ns)
+    }
+
     pub fn interval(self, now_ns: u64) -> Interval {
         Interval::around_ns(now_ns.saturating_add_signed(self.error_ns), self.epsilon_ns)
+    }
+}
+
+/// What a time master says at a time of the scenario, if it knows the time.
+pub fn claim_of_master(scenario: &Scenario, master: usize, at_ns: i64) -> Option<Claim> {
+    let clock = &scenario.machines[master].clock;
+    let error_ns = clock.offset_ns(at_ns) + clock.gained_ns(at_ns);
+    Some(Claim { error_ns, epsilon_ns: clock.epsilon_ns?.unsigned_abs() })
+}
+
+pub fn no_signal() -> ClockError {
+    ClockError {
+        status: Status::Unsynchronized,
+        reason: "it has no signal".into(),
+        provider: PROVIDER,
     }
 }
 
 pub struct PhysicalClock {
     host: Host,
     poller: Option<Poller>,
-    /// The most by which the error has exceeded ε.
-    pub worst_miss_ns: u64,
-    pub readings: Readings,
+    pub notes: Notes,
     /// Why the probes withhold the bound. The clock still gives its intervals to them.
     pub doubt: Option<ClockError>,
-    /// When it first had no bound, and why. An eviction replaces another reason.
-    pub loss: Option<(i64, ClockError)>,
 }
 
 /// A machine as its daemon sees it.
@@ -107,10 +127,8 @@ impl PhysicalClock {
         PhysicalClock {
             poller: host.start_daemon(true),
             host,
-            worst_miss_ns: 0,
-            readings: Readings::default(),
+            notes: Notes::default(),
             doubt: None,
-            loss: None,
         }
     }
 
@@ -125,47 +143,25 @@ impl PhysicalClock {
             &self.host.schedule,
             claim.and_then(|claim| self.doubt.as_ref().map_or(Ok(claim), Err)),
         );
-        if schedule.end_ns.get().is_some() {
-            return;
-        }
-        if let Ok(Claim { error_ns, epsilon_ns }) = claim {
-            self.worst_miss_ns =
-                self.worst_miss_ns.max(error_ns.unsigned_abs().saturating_sub(epsilon_ns));
-        }
-        let at_ns @ 0.. = schedule.elapsed_ns() else { return };
-        self.readings.add(
-            at_ns,
-            claim
-                .ok()
-                .map(|it| [-1, 1].map(|side| it.error_ns + side * it.epsilon_ns.cast_signed())),
-        );
-        if let Err(error) = claim
-            && self.loss.as_ref().is_none_or(|(_, first)| {
-                error.status == Status::Broken && first.status != error.status
-            })
-        {
-            self.loss = Some((at_ns, error.clone()));
+        if schedule.end_ns.get().is_none() {
+            self.notes.read(schedule.elapsed_ns(), claim);
         }
     }
 
     pub fn claim(&mut self) -> Result<Claim, ClockError> {
         let now_ns = self.host.schedule.now_ns();
-        let mut middle_ns = self.host.local_ns(now_ns);
-        let mut measured_ns = 0;
-        if let Some(poller) = &mut self.poller {
-            while poller.next_bound(now_ns, &mut self.host).is_some() {}
-            let interval = poller.bound.read(middle_ns, PROVIDER)?.interval;
-            measured_ns = (interval.latest().micros() - interval.earliest().micros()) * 500;
-            middle_ns = interval.earliest().micros() * 1_000 + measured_ns;
-        }
-        let epsilon_ns = self.host.settings().epsilon_ns;
-        let offset_ns = self.host.settings().offset_ns(self.host.schedule.elapsed_ns());
-        let reached_ns = (offset_ns.abs() + self.host.schedule.elapsed_ns().min(0) / GLIDE).max(0);
-        let error_ns =
-            middle_ns.wrapping_sub(now_ns).cast_signed() + offset_ns.signum() * reached_ns;
-        let epsilon_ns = epsilon_ns.map_or(measured_ns, i64::unsigned_abs);
+        while self.next_poll(now_ns).is_some() {}
+        self.host.claim(self.poller.as_ref().map(|poller| &poller.bound), now_ns)
+    }
 
-        Ok(Claim { error_ns, epsilon_ns })
+    /// Runs the daemon until a poll ends, and returns when it did.
+    fn next_poll(&mut self, until_ns: u64) -> Option<u64> {
+        let poll = self.poller.as_mut()?.next_poll(until_ns, &mut self.host)?;
+        let schedule = &self.host.schedule;
+        if schedule.relative(poll.at_ns) >= 0 && schedule.end_ns.get().is_none() {
+            self.notes.poll(&poll, &schedule.scenario, self.host.settings().poll_ns?);
+        }
+        Some(poll.at_ns)
     }
 }
 
@@ -174,8 +170,25 @@ impl Host {
         &self.schedule.scenario.machines[self.machine].clock
     }
 
+    /// What the clock says at an absolute time, with the bound of its daemon.
+    fn claim(&self, bound: Option<&Bound>, now_ns: u64) -> Result<Claim, ClockError> {
+        let (mut middle_ns, mut measured_ns) = (self.local_ns(now_ns), 0);
+        if let Some(bound) = bound {
+            let interval = bound.read(middle_ns, PROVIDER)?.interval;
+            measured_ns = (interval.latest().micros() - interval.earliest().micros()) * 500;
+            middle_ns = interval.earliest().micros() * 1_000 + measured_ns;
+        }
+        let then = self.schedule.relative(now_ns);
+        let offset_ns = self.settings().offset_ns(then);
+        let reached_ns = (offset_ns.abs() + then.min(0) / GLIDE).max(0);
+        let error_ns =
+            middle_ns.wrapping_sub(now_ns).cast_signed() + offset_ns.signum() * reached_ns;
+        let epsilon_ns = self.settings().epsilon_ns.map_or(measured_ns, i64::unsigned_abs);
+        Ok(Claim { error_ns, epsilon_ns })
+    }
+
     fn start_daemon(&mut self, is_warm: bool) -> Option<Poller> {
-        let ClockSettings { poll_ns, applied_ppm, evict, .. } = *self.settings();
+        let ClockSettings { poll_ns, applied_ppm, evict, spans, .. } = *self.settings();
         let poll_ns = poll_ns?.unsigned_abs();
         let scenario = &self.schedule.scenario;
         let masters = scenario.all(Role::Master).map(|(_, master)| master.to_string()).collect();
@@ -187,7 +200,8 @@ impl Host {
             (WARM_UP_POLLS * poll_ns).max(120_000_000_000) + self.rng.random_range(0..poll_ns);
         let config =
             DaemonConfig { poll_ns, drift_ppm: applied_ppm, evict, answer_within_ns, ..usual };
-        Some(Poller::new(config, self.schedule.now_ns() - if is_warm { warm_ns } else { 0 }))
+        let start_ns = self.schedule.now_ns() - if is_warm { warm_ns } else { 0 };
+        Some(Poller::new(Daemon::new(config).spanning(spans), start_ns))
     }
 }
 
@@ -208,9 +222,8 @@ impl Environment for Host {
         {
             return None;
         }
-        let time_ns = asked_ns
-            .saturating_add_signed(master.clock.offset_ns(then) + master.clock.gained_ns(then));
-        let epsilon_ns = master.clock.epsilon_ns?.unsigned_abs();
+        let Claim { error_ns, epsilon_ns } = claim_of_master(scenario, index, then)?;
+        let time_ns = asked_ns.saturating_add_signed(error_ns);
         let back_ns = scenario.network.delay_ns(master.region, region, &mut self.rng);
         Some((asked_ns + back_ns, (time_ns - epsilon_ns, time_ns + epsilon_ns)))
     }

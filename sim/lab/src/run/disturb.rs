@@ -5,17 +5,11 @@ use crate::scenario::{Happening, Role};
 use futures::future::pending;
 use sim::internal::Party;
 use sim::run::guarded;
-use std::collections::BTreeSet;
 
 impl Run<'_> {
     /// Ends only if a server cannot restart.
     pub(super) async fn disturb(&self) -> Result<(), Halt> {
-        let scenario = self.scenario;
-        let pauses = scenario.all(Role::Server).flat_map(|(_, server)| &server.clock.pauses);
-        let events =
-            scenario.events.iter().flat_map(|event| [event.during.start, event.during.end]);
-        let times: BTreeSet<i64> = events.chain(pauses.map(|pause| pause.during.start)).collect();
-        for &at_ns in times.range(..i64::MAX) {
+        for at_ns in self.scenario.turning_points() {
             self.sleep_until(at_ns).await;
             self.name_leaders(at_ns);
             // The timeline shows a jump when it happens, even if the machine is idle.

@@ -1,19 +1,23 @@
 //! Makes the timeline and the pictures of a run, and chooses its telling moments.
 
-use super::Run;
 use super::journal::Journal;
-use super::network::{OPERATOR, party};
+use super::network::OPERATOR;
+use super::{ClockCourse, Run, captions};
 use crate::picture::{Picture, Subject};
-use crate::scenario::{Happening, Mix, Ordering};
+use crate::report::verdicts::time;
+use crate::scenario::{Event, Happening, Mix, Ordering, Scenario};
 use crate::timeline::CLOCKS;
 use crate::timeline::{Exhibit, Fault, Moment, Timeline, Transaction, number};
 use history::{Anomaly, Cell, Cycle, Operation, Story};
 use proto::Key;
 use sim::internal::{Activity, Notebook, Party, Recording};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use truetime::Verdict;
 
-const ELECTIONS_SHOWN: usize = 10;
+/// The limit for the moments of elections, and for those of outages.
+const MOMENTS_MAX: usize = 10;
 
 /// The records of a run that has ended.
 pub struct Evidence<'r> {
@@ -24,16 +28,17 @@ pub struct Evidence<'r> {
     pub culprits: &'r BTreeMap<usize, Anomaly>,
     pub stories: &'r [(Story, Cycle)],
     pub outages: &'r [Range<i64>],
-    pub clocks: &'r [super::ClockCourse],
+    pub clocks: &'r [ClockCourse],
+    pub masters: &'r [ClockCourse],
 }
 
 impl Evidence<'_> {
     pub fn exhibit(&self, end_ns: i64) -> Exhibit {
         let mut timeline = self.lanes(end_ns);
         self.add_transactions(&mut timeline);
-        timeline.faults = self.faults(&timeline);
-        timeline.outages =
-            self.outages.iter().map(|it| [it.start / 1_000, it.end / 1_000]).collect();
+        timeline.faults = faults(self.run.scenario, &self.events(), &timeline);
+        let outage = |it: &Range<i64>| (it.start / 1_000, it.end / 1_000, self.faults_around(it));
+        timeline.outages = self.outages.iter().map(outage).collect();
         let mut pictures = Vec::new();
         for (story, _) in self.stories {
             let (initial, rest) = story.anomaly.name().split_at(1);
@@ -59,11 +64,7 @@ impl Evidence<'_> {
             pictures.extend(pictures.is_empty().then_some(picture));
         }
         if timeline.has_bounds {
-            timeline.moments.push(Moment {
-                start: 0,
-                end: timeline.end,
-                ..moment(CLOCKS, self.course_of_clocks(), 0..0)
-            });
+            show_clocks(&mut timeline, self.run.scenario, self.clocks);
         }
         timeline.has_intervals = self.run.scenario.ordering == Ordering::TrueTime;
         Exhibit { timeline: timeline.finish(self.recording), pictures }
@@ -90,13 +91,11 @@ impl Evidence<'_> {
             Timeline::new(zero_ns..zero_ns + end_ns.unsigned_abs(), parties.collect());
         timeline.has_bounds = oracle.is_none();
         timeline.duration = self.run.scenario.duration_ns / 1_000;
-        for lane in &mut timeline.lanes {
-            lane.region = self.run.region(lane.party);
-            let clock = links.clocks.get(&lane.party);
-            lane.clock = clock
-                .and_then(|clock| Some(clock.0.lock().physical.as_ref()?.readings.clone()))
-                .unwrap_or_default();
+        timeline.is_hasty = scenario.is_hasty();
+        for (lane, party) in timeline.lanes.iter_mut().zip(&timeline.parties) {
+            lane.region = self.run.region(*party);
         }
+        timeline.add_clocks(self.clocks, self.masters);
         timeline
     }
 
@@ -129,49 +128,16 @@ impl Evidence<'_> {
         }
     }
 
-    fn faults(&self, timeline: &Timeline) -> Vec<Fault> {
-        let machines = &self.run.scenario.machines;
-        let fault = |label, during: &Range<i64>, targets: Vec<&usize>| Fault {
-            label,
-            start: during.start / 1_000,
-            end: timeline.end.min(during.end / 1_000),
-            lanes: targets
-                .into_iter()
-                .filter_map(|at| timeline.lane(party(&machines[*at])?))
-                .collect(),
-        };
-        let mut faults = Vec::new();
-        for event in self.run.schedule.events.lock().iter() {
-            let mut during = event.during.clone();
-            let targets = match &event.what {
-                Happening::Crash(all) | Happening::Partition(all) | Happening::Clock(all, _) => {
-                    all.iter().collect()
-                }
-                Happening::Cut([one, other]) => one.union(other).collect(),
-                Happening::Loss(_) | Happening::MastersLost(_) => Vec::new(),
-                Happening::SchemaChange { by, .. } => {
-                    let change =
-                        self.journal.schema_changes.iter().find(|it| it.at_ns == during.start);
-                    during.end =
-                        change.map_or(during.end, |it| during.start + (it.took_ms * 1e6) as i64);
-                    vec![by]
-                }
-            };
-            if event.leader_of.is_none() || !targets.is_empty() {
-                faults.push(fault(event.what.label(machines), &during, targets));
+    /// The events. A schema change lasts until it has returned.
+    fn events(&self) -> Vec<Event> {
+        let mut events = self.run.schedule.events.lock().clone();
+        for Event { during, what, .. } in &mut events {
+            let change = self.journal.schema_changes.iter().find(|it| it.at_ns == during.start);
+            if let (Happening::SchemaChange { .. }, Some(change)) = (what, change) {
+                during.end = during.start + (change.took_ms * 1e6) as i64;
             }
         }
-        for (index, machine) in machines.iter().enumerate() {
-            faults.extend(
-                machine
-                    .clock
-                    .pauses
-                    .iter()
-                    .map(|pause| fault(format!("{machine} paused"), &pause.during, vec![&index])),
-            );
-        }
-        faults.retain(|fault| fault.start < fault.end);
-        faults
+        events
     }
 
     /// The commit that first breaks each invariant.
@@ -190,10 +156,16 @@ impl Evidence<'_> {
         breaches.collect()
     }
 
-    /// The longest outage, and the elections that were won.
+    /// The longest outages, and the elections that were won.
     fn disturbances(&self, timeline: &Timeline) -> Vec<Moment> {
-        let outage = self.outages.iter().max_by_key(|it| it.end - it.start).map(|outage| {
-            moment("The outage", self.outage(outage), outage.start / 1_000..outage.end / 1_000)
+        let mut outages = Vec::from_iter(self.outages.iter().rev());
+        outages.sort_by_key(|it| it.start - it.end);
+        let outages = outages.into_iter().enumerate().map(|(rank, outage)| {
+            let title = match rank {
+                0 => "The outage".into(),
+                _ => format!("The outage at {}", time(outage.start)),
+            };
+            moment(&title, self.outage(outage), outage.start / 1_000..outage.end / 1_000)
         });
         let phases =
             |activity| self.recording.phases().iter().filter(move |it| it.activity == activity);
@@ -211,7 +183,7 @@ impl Evidence<'_> {
                 timeline.time(won.during.start)..timeline.time(won.during.end),
             ))
         });
-        outage.into_iter().chain(elections.take(ELECTIONS_SHOWN)).collect()
+        outages.take(MOMENTS_MAX).chain(elections.take(MOMENTS_MAX)).collect()
     }
 
     /// The slowest commit, or the slowest read.
@@ -233,9 +205,50 @@ impl Evidence<'_> {
         let mut picture = Picture::new(title, &caption, subjects, self.recording);
         let parties = self.run.links.clocks.keys().copied().chain([Party::Oracle]);
         picture.regions = parties.map(|party| (party, self.run.region(party))).collect();
-        picture.has_bounds = self.run.scenario.has_commit_wait;
+        picture.has_bounds = self.run.scenario.ordering == Ordering::TrueTime;
+        picture.is_hasty = self.run.scenario.is_hasty();
         picture
     }
+}
+
+/// The events and the pauses, each with its lanes.
+pub(super) fn faults(scenario: &Scenario, events: &[Event], timeline: &Timeline) -> Vec<Fault> {
+    let machines = &scenario.machines;
+    let fault = |label, during: &Range<i64>, targets: Vec<usize>| {
+        let lanes = targets.iter().filter_map(|at| timeline.lane_named(&machines[*at].to_string()));
+        let lanes = Vec::from_iter(lanes);
+        let (start, end) = (during.start / 1_000, timeline.end.min(during.end / 1_000));
+        (start < end && lanes.is_empty() == targets.is_empty()).then_some(Fault {
+            label,
+            start,
+            end,
+            lanes,
+        })
+    };
+    let hits = events.iter().filter(|it| it.leader_of.is_none() || !it.what.targets().is_empty());
+    let hits = hits.map(|it| fault(it.what.label(machines), &it.during, it.what.targets()));
+    let pauses = machines.iter().enumerate().flat_map(|(index, machine)| {
+        machine.clock.pauses.iter().map(move |pause| (format!("{machine} paused"), pause, index))
+    });
+    let pauses = pauses.map(|(label, pause, index)| fault(label, &pause.during, vec![index]));
+    hits.chain(pauses).flatten().collect()
+}
+
+/// Adds the moment of the whole run. Its cursor is at the poll that tells most about the masters.
+pub(super) fn show_clocks(timeline: &mut Timeline, scenario: &Scenario, clocks: &[ClockCourse]) {
+    let mut caption = captions::course_of_clocks(scenario, clocks);
+    let shown = clocks.iter().filter(|clock| timeline.lane_named(&clock.name).is_some());
+    let polls = shown.flat_map(|clock| clock.notes.polls.iter().map(move |poll| (clock, poll)));
+    let telling = polls.max_by_key(|(_, poll)| {
+        let is_disputed = poll.answers.iter().any(|(_, verdict)| *verdict != Verdict::Accepted);
+        (is_disputed, is_disputed.then_some(poll.at_ns), Reverse(poll.at_ns))
+    });
+    caption.extend(
+        telling.map(|(clock, poll)| format!(" At ▼, {}.", captions::vote(&clock.name, poll))),
+    );
+    let cursor = telling.map(|(_, poll)| timeline.time(poll.at_ns));
+    let whole = Moment { start: 0, end: timeline.end, ..moment(CLOCKS, caption, 0..0) };
+    timeline.moments.push(Moment { cursor, is_of_clocks: true, ..whole });
 }
 
 /// A moment with some time before and after it.
@@ -246,6 +259,6 @@ fn moment(title: &str, caption: String, during: Range<i64>) -> Moment {
         caption,
         start: during.start - margin,
         end: during.end + margin,
-        subjects: Vec::new(),
+        ..Moment::default()
     }
 }

@@ -1,7 +1,7 @@
 //! The notes that are taken while a scenario runs.
 
 use super::Run;
-use super::clock::Claim;
+use super::course::Look;
 use crate::scenario::{Invalid, MS};
 use history::Operation;
 use proto::TxnId;
@@ -40,7 +40,7 @@ pub struct Journal {
     pub(super) down: BTreeSet<usize>,
     pub(super) recording: Recording,
     pub(super) history: Vec<Operation>,
-    pub(super) claims: BTreeMap<Party, Vec<(i64, Option<Claim>)>>,
+    pub(super) claims: BTreeMap<Party, Vec<Look>>,
     pub(super) catalogs: Vec<DatabaseCatalog>,
 }
 

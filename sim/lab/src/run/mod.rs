@@ -5,6 +5,7 @@
 
 mod captions;
 mod clock;
+mod course;
 mod disturb;
 mod drive;
 mod exhibit;
@@ -23,8 +24,11 @@ mod session;
 mod statements;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod truth;
 
-pub use outcome::{ClockCourse, Outcome};
+pub use course::ClockCourse;
+pub use outcome::Outcome;
 
 use crate::Progress;
 use crate::scenario::{Invalid, MS, Mix, Ordering, Role, SECOND, Scenario};

@@ -38,7 +38,7 @@ pub fn party(machine: &Machine) -> Option<Party> {
 pub struct Links {
     schedule: Arc<Schedule>,
     pub clocks: BTreeMap<Party, ProcessClock>,
-    machines: BTreeMap<Party, usize>,
+    pub machines: BTreeMap<Party, usize>,
     rng: Mutex<SmallRng>,
     losses: Mutex<SmallRng>,
     /// When the last message of each link arrives. Like TCP, a link keeps the order.

@@ -18,6 +18,7 @@ use history::Anomaly;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, Selection};
 use proto::request::{ReadAt, ReadSet};
+use sim::internal::Sample;
 use sim::keepers::FleetClock;
 use spanserver::group::Group;
 use std::collections::BTreeSet;
@@ -61,6 +62,8 @@ pub struct Process {
     incoming: BTreeSet<(u64, Timestamp)>,
     /// With hybrid clocks, the end of the uncertainty of this client's current read.
     pub uncertain_until: Option<Timestamp>,
+    /// Without commit wait, the intervals of which the process has seen only one end.
+    pub intervals: Vec<Sample>,
 }
 
 impl ProcessClock {
@@ -73,6 +76,7 @@ impl ProcessClock {
             read_us: 0,
             incoming: BTreeSet::new(),
             uncertain_until: None,
+            intervals: Vec::new(),
         };
         ProcessClock(Arc::new(Mutex::new(process)))
     }
@@ -118,7 +122,9 @@ impl Process {
         let is_set_up = self.schedule.zero_ns.get().is_some();
         let time = match ordering {
             Ordering::TrueTime if has_planted_fault || !has_commit_wait && is_set_up => {
-                self.claim()?.interval(self.true_ns()).latest()
+                let claim = self.claim()?;
+                self.keep(now_ns, claim);
+                claim.interval(self.true_ns()).latest()
             }
             Ordering::TrueTime => return Ok(self.claim()?.interval(self.true_ns())),
             Ordering::Plain => middle(self.claim()?),
@@ -129,6 +135,18 @@ impl Process {
             Ordering::Oracle => self.logical(Timestamp::from_micros(now_ns / 1_000 - TIMER_LAG_US)),
         };
         Ok(Interval::new(time, time))
+    }
+
+    /// Like a recording, this keeps one reading in a millisecond unless the clock has changed.
+    fn keep(&mut self, at_ns: u64, claim: Claim) {
+        let [earliest_ns, latest_ns] = claim.ends_ns();
+        if self.intervals.last().is_none_or(|last| {
+            let moved_ns =
+                last.earliest_ns.abs_diff(earliest_ns).max(last.latest_ns.abs_diff(latest_ns));
+            at_ns - last.at_ns >= 1_000_000 || moved_ns >= 2_000
+        }) {
+            self.intervals.push(Sample { at_ns, earliest_ns, latest_ns });
+        }
     }
 
     /// Announces a message that carries `time` and arrives at `arrival_ns`.

@@ -1,9 +1,9 @@
 //! What a run has measured, and what the checkers say about it.
 
-use super::Run;
-use super::clock::Claim;
+use super::course::Look;
 use super::exhibit::Evidence;
 use super::journal::{Journal, Timing};
+use super::{ClockCourse, Run};
 use crate::scenario::{Event, MS, SECOND};
 use crate::statistics::mean;
 use crate::timeline::Exhibit;
@@ -13,24 +13,10 @@ use sim::checkers::snapshot;
 use sim::internal::Party;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use truetime::ClockError;
 use truetime::Timestamp;
 
 /// The number of cases of an anomaly among which the clearest is drawn.
 const CANDIDATES: usize = 100;
-
-/// A physical clock over time. Points are seconds and milliseconds; NaN means no bound.
-pub struct ClockCourse {
-    pub party: Party,
-    pub region: String,
-    /// The distance from true time.
-    pub error: Vec<(f64, f64)>,
-    pub epsilon: Vec<(f64, f64)>,
-    /// The most by which the error exceeded ε, at any reading.
-    pub miss_ms: f64,
-    /// When it lost its bound, and why.
-    pub loss: Option<(i64, ClockError)>,
-}
 
 pub struct Outcome {
     pub journal: Journal,
@@ -42,12 +28,17 @@ pub struct Outcome {
     /// When the workload ended.
     pub end_ns: i64,
     pub outages: Vec<Range<i64>>,
+    /// What has caused each outage, in words.
+    pub causes: Vec<String>,
     /// When cluster time has jumped, and how far.
     pub jumps: Vec<(i64, i64)>,
     /// The mean commit wait, or 0 without commits.
     pub commit_wait_ms: f64,
     /// The clocks, the worst first.
     pub clocks: Vec<ClockCourse>,
+    pub masters: Vec<ClockCourse>,
+    #[cfg_attr(not(test), expect(dead_code))]
+    pub history: Vec<Operation>,
     /// For each anomaly, when its transactions began, in seconds.
     pub anomalies: BTreeMap<Anomaly, Vec<f64>>,
     /// The anomalies that the ordering rules out while the clocks keep their bounds.
@@ -125,7 +116,10 @@ impl Run<'_> {
         let forbidden = anomalies.iter().filter(|(anomaly, _)| !self.scenario.permits(**anomaly));
         let is_settled = history.iter().all(|operation| operation.ending != Ending::Unknown);
         let outages = self.outages(&journal);
-        let recording = std::mem::take(&mut journal.recording);
+        let mut recording = std::mem::take(&mut journal.recording);
+        for (party, clock) in self.links.clocks.iter().filter(|_| self.scenario.is_hasty()) {
+            recording.samples.insert(*party, std::mem::take(&mut clock.0.lock().intervals));
+        }
         let mut traffic = BTreeMap::new();
         for party in recording.hops.iter().flat_map(|hop| [hop.from, hop.to]) {
             *traffic.entry(party).or_default() += 1;
@@ -133,8 +127,10 @@ impl Run<'_> {
         let waits_ms =
             recording.waits.values().map(|(_, wait)| (wait.end - wait.start) as f64 / MS as f64);
         let clocks = self.courses(&journal);
+        let masters = ClockCourse::of_masters(self.scenario, end_ns);
         let evidence = Evidence {
             clocks: &clocks,
+            masters: &masters,
             run: self,
             journal: &journal,
             recording: &recording,
@@ -145,6 +141,7 @@ impl Run<'_> {
         };
         let exhibit = evidence.exhibit(end_ns);
         let jumps = Vec::from_iter(evidence.jumps());
+        let causes = outages.iter().map(|outage| evidence.faults_around(outage)).collect();
         let world = self.world.lock();
         // These rules of Paxos hold whatever the clocks say.
         let violated =
@@ -163,10 +160,13 @@ impl Run<'_> {
                 .collect(),
             end_ns,
             outages,
+            causes,
             commit_wait_ms: mean(&Vec::from_iter(waits_ms)),
             clocks,
+            masters,
             forbidden: forbidden.map(|(_, cases)| cases.len()).sum(),
             has_torn_read: is_settled && !is_isolated && snapshot::check(&history).is_err(),
+            history,
             exhibit,
             journal,
             anomalies,
@@ -181,36 +181,12 @@ impl Run<'_> {
     }
 
     fn courses(&self, journal: &Journal) -> Vec<ClockCourse> {
-        let course = |(party, claims): (&Party, &Vec<(i64, Option<Claim>)>)| {
-            let line = |ns: fn(Claim) -> u64| {
-                let ms = |claim: Option<Claim>| {
-                    claim.map_or(f64::NAN, |claim| ns(claim) as f64 / MS as f64)
-                };
-                claims
-                    .iter()
-                    .map(|(at_ns, claim)| (*at_ns as f64 / SECOND as f64, ms(*claim)))
-                    .collect()
-            };
-            let (miss_ns, loss) = self.links.clocks[party]
-                .0
-                .lock()
-                .physical
-                .as_ref()
-                .map_or((0, None), |it| (it.worst_miss_ns, it.loss.clone()));
-            ClockCourse {
-                party: *party,
-                loss,
-                region: self.region(*party),
-                error: line(|claim| claim.error_ns.unsigned_abs()),
-                epsilon: line(|claim| claim.epsilon_ns),
-                miss_ms: miss_ns as f64 / MS as f64,
-            }
+        let course = |(party, looks): (&Party, &Vec<Look>)| {
+            let notes = self.links.clocks[party].0.lock().physical.as_ref()?.notes.clone();
+            Some(ClockCourse::new(self.scenario, self.links.machines[party], looks.clone(), notes))
         };
-        let mut courses: Vec<ClockCourse> = journal.claims.iter().map(course).collect();
-        let error = |course: &ClockCourse| {
-            crate::statistics::highest(course.error.iter().map(|point| point.1))
-        };
-        courses.sort_by(|a, b| b.miss_ms.total_cmp(&a.miss_ms).then(error(b).total_cmp(&error(a))));
+        let mut courses = Vec::from_iter(journal.claims.iter().filter_map(course));
+        ClockCourse::sort(&mut courses);
         courses
     }
 }

@@ -293,7 +293,7 @@ fn cluster_time_ignores_steps_of_wall_clocks_and_a_rolling_restart() {
          events = [{ at = '1s', crash = 'n2', for = '100ms' }, { at = '6s', crash = 'n3', for = '100ms' }]",
     );
     assert_eq!((outcome.failed(), outcome.all_anomalies(), outcome.clocks[0].miss_ms), (0, 0, 0.0));
-    assert_eq!(outcome.clocks.iter().filter(|clock| clock.loss.is_some()).count(), 2);
+    assert_eq!(outcome.clocks.iter().filter(|clock| clock.notes.loss.is_some()).count(), 2);
 }
 
 #[test]

@@ -21,8 +21,9 @@ pub const KEYS: &[&str] = &[
     "poll",
     "applied_drift",
     "evict",
+    "span",
 ];
-/// A time master has no daemon, and so lacks the last three keys.
+/// A time master has no daemon, and so lacks the last four keys.
 const MASTER_KEYS: &[&str] = KEYS.split_at(8).0;
 
 pub(super) const OFFSET_MAX: i64 = 60 * SECOND;
@@ -50,6 +51,8 @@ pub struct ClockSettings {
     pub poll_ns: Option<i64>,
     pub applied_ppm: u32,
     pub evict: bool,
+    /// Whether a poll without a majority takes the span of the answers.
+    pub spans: bool,
 }
 
 /// A time in which a machine does nothing.
@@ -98,6 +101,12 @@ impl ClockSettings {
         self.drifted_ns(at_ns) + steps - (leap * SECOND as f64) as i64
     }
 
+    /// When the clock jumps, or begins or ends to stand still.
+    pub(super) fn turning_points(&self) -> impl Iterator<Item = i64> {
+        let spans = self.pauses.iter().map(|pause| &pause.during).chain(&self.leap_second);
+        spans.flat_map(|it| [it.start, it.end]).chain(self.steps.iter().map(|step| step.0))
+    }
+
     /// How much longer the machine is paused at a time.
     pub fn paused_for_ns(&self, at_ns: i64) -> u64 {
         let pause = self.pauses.iter().find(|pause| pause.during.contains(&at_ns));
@@ -119,6 +128,7 @@ impl ClockSettings {
                 self.applied_ppm = node.measure("ppm", 1.0..=RATE_MAX)?.round() as u32
             }
             "evict" => self.evict = node.flag()?,
+            "span" => self.spans = node.flag()?,
             "wave" => {
                 let wave = node.section(&["amplitude", "period"])?;
                 self.wave = Some((
@@ -241,8 +251,10 @@ pub fn for_cluster_time(top: Section<'_>, machines: &mut [Machine]) -> Result<Ve
         .for_each(|machine| (machine.clock.epsilon_ns, machine.clock.poll_ns) = (None, None));
     let mut remarks = Vec::new();
     for section in top.or("clocks", &[][..], Node::entries)? {
-        let unused =
-            section.entries()?.iter().filter(|node| ["epsilon", "poll"].contains(&&*node.key));
+        let unused = section
+            .entries()?
+            .iter()
+            .filter(|node| ["epsilon", "poll", "span"].contains(&&*node.key));
         remarks.extend(unused.map(|node| {
             format!("`{}` ({}) has no effect with cluster time.", node.key, node.origin)
         }));
@@ -264,7 +276,7 @@ pub fn remarks(top: Section<'_>, machines: &[Machine], compares: bool) -> Result
     for section in top.or("clocks", &[][..], Node::entries)? {
         let needs_daemon = |node: &&Node| {
             is_of_masters(&section.key)
-                || node.key == "applied_drift"
+                || matches!(&*node.key, "applied_drift" | "span")
                 || node.key == "evict" && !compares
         };
         for node in

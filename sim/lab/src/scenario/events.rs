@@ -74,6 +74,19 @@ impl Happening {
         }
     }
 
+    /// The machines that it concerns, unless it concerns all.
+    pub fn targets(&self) -> Vec<usize> {
+        match self {
+            Happening::Crash(all)
+            | Happening::Partition(all)
+            | Happening::Clock(all, _)
+            | Happening::MastersLost(all) => all.iter().copied().collect(),
+            Happening::Cut([one, other]) => one.union(other).copied().collect(),
+            Happening::Loss(_) => Vec::new(),
+            Happening::SchemaChange { by, .. } => vec![*by],
+        }
+    }
+
     pub fn separates(&self, one: usize, other: usize) -> bool {
         match self {
             Happening::Partition(side) => side.contains(&one) != side.contains(&other),

@@ -31,6 +31,7 @@ pub use workload::{
 use crate::Choice;
 use document::Section;
 use document::{Node, Result};
+use std::collections::BTreeSet;
 
 /// The scenario that `meridian lab new` writes.
 pub const TEMPLATE: &str = include_str!("template.toml");
@@ -191,6 +192,18 @@ impl Scenario {
     /// The machines with a role, each with its index in `machines`.
     pub fn all(&self, role: Role) -> impl Iterator<Item = (usize, &Machine)> {
         self.machines.iter().enumerate().filter(move |(_, machine)| machine.role == role)
+    }
+
+    /// Whether each process takes the latest time of its interval for certain.
+    pub fn is_hasty(&self) -> bool {
+        self.ordering == Ordering::TrueTime && (self.has_planted_fault || !self.has_commit_wait)
+    }
+
+    /// The times at which an event begins or ends, or a clock changes its course.
+    pub fn turning_points(&self) -> BTreeSet<i64> {
+        let events = self.events.iter().flat_map(|event| [event.during.start, event.during.end]);
+        let clocks = self.machines.iter().flat_map(|machine| machine.clock.turning_points());
+        events.chain(clocks).filter(|at_ns| *at_ns < i64::MAX).collect()
     }
 
     /// The time of the longest round trip, a sync, and a commit wait.

@@ -22,18 +22,23 @@ pub fn first(track: &Track, world: &World) -> Option<Story> {
 }
 
 /// Draws the violation that [`first`] describes, and ends the world's recording.
-pub(crate) fn exhibit(track: &Track, world: &mut World) -> Option<Exhibit> {
+/// `hasty_ns` is the ε of servers that take their latest time for certain.
+pub(crate) fn exhibit(track: &Track, world: &mut World, hasty_ns: Option<u64>) -> Option<Exhibit> {
     let pair = clearest(track)?;
     let caption = describe(&pair, track, world).pop()?;
     let is_stale = misses_write(pair.earlier, pair.later);
     let title = if is_stale { "Stale read" } else { "Wrong order of timestamps" };
     let subjects = [Subject::new("T1", pair.earlier), Subject::new("T2", pair.later)];
-    let recording = world.take_recording();
-    Some(Exhibit::around(
-        Picture::new(title, &caption, &subjects, &recording),
-        &track.history,
-        &recording,
-    ))
+    let mut recording = world.take_recording();
+    let servers =
+        recording.samples.iter_mut().filter(|it| matches!(it.0, sim::internal::Party::Server(_)));
+    for sample in servers.flat_map(|(_, samples)| samples) {
+        sample.earliest_ns =
+            hasty_ns.map_or(sample.earliest_ns, |ns| sample.latest_ns - 2 * ns.cast_signed());
+    }
+    let mut picture = Picture::new(title, &caption, &subjects, &recording);
+    picture.is_hasty = hasty_ns.is_some();
+    Some(Exhibit::around(picture, &track.history, &recording))
 }
 
 fn clearest(track: &Track) -> Option<Disorder<'_>> {
