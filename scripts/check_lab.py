@@ -224,7 +224,7 @@ def edit_the_scenario(page: Page) -> None:
     page.write("duration = '1s'\nclocks.all.epsilon = '15ms'")
     page.settle()
     page.expect("[name=epsilon]", "^5$", "value")
-    page.write("\nduration = '2h'")
+    page.write("\nduration = '999h'")
     page.settle()
     page.expect("#error", "line 2: `duration`")
     page.write("clocks.n1.replay = 'Cargo.toml'")

@@ -8,13 +8,21 @@ use std::collections::BTreeMap;
 use truetime::daemon::{Answer, Ask, Daemon, MasterKind};
 use truetime::{Bound, Synchronization, Verdict};
 
+/// A master's interval, if it knows the time.
+pub type Content = Option<(u64, u64)>;
+
 /// What a daemon depends on. Arguments are absolute times.
 pub trait Environment {
     /// The time of the local oscillator.
     fn local_ns(&self, at_ns: u64) -> u64;
 
-    /// Asks a master. Returns when the answer arrives, and its interval, or `None` if none does.
-    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, (u64, u64))>;
+    /// Asks a master. Returns when the answer arrives, and what it says, or `None` if none does.
+    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, Content)>;
+
+    /// The daemon's interval between polls and its applied drift, if they may change.
+    fn tuning(&self, _at_ns: u64) -> Option<(u64, u32)> {
+        None
+    }
 
     /// When the machine handles something that is due at `at_ns`.
     fn awake_ns(&self, at_ns: u64) -> u64 {
@@ -39,7 +47,7 @@ pub struct Poller {
     pub bound: Bound,
     wake_ns: u64,
     /// The answers by their arrival and master.
-    answers: BTreeMap<(u64, usize), (Ask, (u64, u64))>,
+    answers: BTreeMap<(u64, usize), (Ask, Content)>,
     /// The local and the absolute time of each arrival since the last poll.
     arrivals: Vec<(u64, u64)>,
 }
@@ -76,21 +84,24 @@ impl Poller {
         }
         let local_ns = environment.local_ns(now_ns);
         let arrived = self.answers.extract_if(..(now_ns + 1, 0), |_, _| true);
-        let answers = Vec::from_iter(arrived.map(|(_, (Ask { master, id }, interval))| Answer {
+        let answers = Vec::from_iter(arrived.map(|(_, (Ask { master, id }, content))| Answer {
             master,
             id,
             received_ns: local_ns,
             kind: MasterKind::Gps,
-            content: Some(interval),
+            content,
         }));
         self.arrivals.extend((!answers.is_empty()).then_some((local_ns, now_ns)));
+        if let Some((poll_ns, applied_ppm)) = environment.tuning(now_ns) {
+            self.daemon.tune(poll_ns, applied_ppm);
+        }
         let ended_ns = |daemon: &Daemon| daemon.vote().map(|vote| vote.ended_ns);
         let before = ended_ns(&self.daemon);
         let output = self.daemon.step(local_ns, answers);
         self.wake_ns = now_ns + output.wake_at_ns.saturating_sub(local_ns).max(1_000);
         for ask in output.ask {
-            if let Some((at_ns, interval)) = environment.ask(ask.master, now_ns) {
-                self.answers.insert((at_ns, ask.master), (ask, interval));
+            if let Some((at_ns, content)) = environment.ask(ask.master, now_ns) {
+                self.answers.insert((at_ns, ask.master), (ask, content));
             }
         }
         let has_bound = output.bound.map(|bound| self.bound = bound).is_some();

@@ -1,8 +1,8 @@
 //! What `meridian lab run` is asked: an experiment by name, or a scenario file.
 
-use crate::report::scenario as report;
-use crate::run::{Halt, play};
-use crate::scenario::{Files, Scenario, no_files, quantity};
+use crate::report;
+use crate::run::{Halt, fleet, play};
+use crate::scenario::{Files, Mix, Scenario, no_files, quantity};
 use crate::study::{Study, study};
 use crate::{Experiment, Progress, Setup};
 use std::sync::Arc;
@@ -46,8 +46,9 @@ pub fn scenario(
     text: &str,
     choices: &[Choice],
     files: &Files,
+    seed: u64,
 ) -> Result<Scenario, Failure> {
-    Scenario::read_with(text, choices, files)
+    Scenario::read_with(text, choices, files, seed)
         .map_err(|error| Failure::Invalid(format!("{path}, {error}")))
 }
 
@@ -62,7 +63,7 @@ impl Question {
         match self {
             Question::Experiment(experiment) => setup(*experiment, 0, choices).map(drop),
             Question::File { path, text, files } => {
-                scenario(path, text, choices, &**files).map(drop)
+                scenario(path, text, choices, &**files, 0).map(drop)
             }
         }
     }
@@ -80,16 +81,19 @@ impl Question {
                     .ok_or(Failure::Stopped)
             }
             Question::File { path, text, files } => {
-                let scenario = scenario(path, text, choices, &**files)?;
-                let outcome = play(&scenario, seed, progress).map_err(|halt| match halt {
+                let scenario = scenario(path, text, choices, &**files, seed)?;
+                let command = self.command("run", &format!("--seed {seed}"), choices);
+                let study = match scenario.workload.mix {
+                    Mix::Idle => fleet::watch(&scenario, seed, progress)
+                        .map(|fleet| report::fleet::study(&scenario, &fleet, seed, command)),
+                    _ => play(&scenario, seed, progress)
+                        .map(|outcome| report::scenario::study(&scenario, &outcome, seed, command)),
+                };
+                let study = study.map_err(|halt| match halt {
                     Halt::Invalid(error) => Failure::Invalid(format!("{path}, {error}")),
                     Halt::Stopped | Halt::Broken(_) => Failure::Stopped,
                 })?;
-                let command = self.command("run", &format!("--seed {seed}"), choices);
-                Ok(Study {
-                    scenario: self.scenario(),
-                    ..report::study(&scenario, &outcome, seed, command)
-                })
+                Ok(Study { scenario: self.scenario(), ..study })
             }
         }
     }

@@ -76,7 +76,10 @@ impl<'q> Search<'q> {
         let Question::File { path: name, text, files } = question else {
             return Err(Failure::Invalid("a search needs a scenario file".into()));
         };
-        let scenario = crate::question::scenario(name, text, given, &**files)?;
+        let scenario = crate::question::scenario(name, text, given, &**files, 0)?;
+        if matches!(scenario.workload.mix, scenario::Mix::Idle) {
+            return Err(Failure::Invalid("a search for anomalies needs a workload".into()));
+        }
         if dial.prevents && scenario.permits(Anomaly::CausalReverse) {
             return Err(Failure::Invalid(
                 "without commit wait, no ε prevents all anomalies".into(),

@@ -241,8 +241,9 @@ impl Timeline {
             clock: master.notes.readings.clone(),
         }));
         let micros = |ends_ns: Option<[i64; 2]>| ends_ns.map(|ends| ends.map(|ns| ns / 1_000));
-        for ClockCourse { name, notes, .. } in clocks {
+        for ClockCourse { name, region, notes, .. } in clocks {
             let Some(lane) = self.lane_named(name) else { continue };
+            self.lanes[lane].region = region.clone();
             self.lanes[lane].clock = notes.readings.clone();
             for poll in &notes.polls {
                 self.polls.push(Poll {

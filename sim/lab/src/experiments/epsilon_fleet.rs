@@ -3,7 +3,7 @@
 use super::prepared::Prepared;
 use crate::experiments::support::sweep::{seed_of, sweep};
 use crate::experiments::support::{as_ms, ms_ns};
-use crate::poller::{Environment, Poller};
+use crate::poller::{Content, Environment, Poller};
 use crate::report::scenario::cell;
 use crate::report::{Axis, Chart, Style, Table, number};
 use crate::statistics::percentile;
@@ -87,7 +87,7 @@ impl Environment for Host<'_> {
         at_ns.saturating_add_signed((at_ns as f64 * self.drift) as i64)
     }
 
-    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, (u64, u64))> {
+    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, Content)> {
         let minute = at_ns.saturating_sub(ZERO_NS) / MINUTE_NS;
         if master == 0 {
             let part =
@@ -102,7 +102,10 @@ impl Environment for Host<'_> {
         let km = MASTER_DISTANCES[master] * self.setup.get("span") / (CENTRES - 1) as f64;
         let fixed_ms = LOCAL_MS.0 + km * FIBRE_MS_PER_KM + self.queue_ms;
         let asked_ns = at_ns + ms_ns(fixed_ms + self.exponential(LOCAL_MS.1));
-        Some((asked_ns + ms_ns(fixed_ms + self.exponential(LOCAL_MS.1)), (asked_ns, asked_ns)))
+        Some((
+            asked_ns + ms_ns(fixed_ms + self.exponential(LOCAL_MS.1)),
+            Some((asked_ns, asked_ns)),
+        ))
     }
 }
 

@@ -110,7 +110,7 @@ fn run(request: &[u8], files: Arc<Files>, progress: &dyn Progress) -> Result<Str
     // The editor lacks the lines of a new event.
     if !add.is_empty()
         && let Err(Invalid { origin: Origin::Line(line), message }) =
-            Scenario::read_with(&text, &set, &*files)
+            Scenario::read_with(&text, &set, &*files, seed)
         && line > lines
     {
         return Err(Failure::Invalid(format!("The fault was not added: {message}")));

@@ -44,14 +44,18 @@ pub fn troubles(clocks: &[ClockCourse], masters: &[ClockCourse]) -> Vec<String> 
         sentences
             .push(format!("{wrong} of {all} time masters missed true time, by up to {most} ms."));
     }
-    if let spans @ 1.. = clocks.iter().map(|clock| clock.notes.spans).sum::<usize>() {
-        let spans = cell(spans as f64, 0);
-        sentences.push(format!("Polls whose bound spans masters without a majority: {spans}."));
-    }
+    sentences.extend(spans(clocks));
     if let unbounded @ 1.. = clocks.iter().filter(|it| it.unbounded_percent() > 0.0).count() {
         sentences.push(format!("For a time, {unbounded} of the clocks had no bound."));
     }
     sentences
+}
+
+pub fn spans(clocks: &[ClockCourse]) -> Option<String> {
+    let count = clocks.iter().map(|clock| clock.notes.spans).sum::<usize>();
+    let text =
+        format!("Polls whose bound spans masters without a majority: {}.", cell(count as f64, 0));
+    (count > 0).then_some(text)
 }
 
 pub fn eviction(clocks: &[ClockCourse]) -> Option<String> {

@@ -14,6 +14,7 @@ pub(crate) mod clocks;
 pub mod csv;
 mod downsample;
 pub mod files;
+pub(crate) mod fleet;
 pub mod html;
 pub mod json;
 mod marker;

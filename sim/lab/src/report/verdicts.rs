@@ -186,6 +186,8 @@ fn seconds(ns: i64) -> f64 {
 pub fn time(ns: i64) -> String {
     if ns < SECOND {
         format!("{} ms", cell(ns as f64 / MS as f64, 0))
+    } else if ns > 3_600 * SECOND {
+        format!("{} h", cell(seconds(ns) / 3_600.0, 2))
     } else {
         format!("{} s", cell(seconds(ns), 2))
     }

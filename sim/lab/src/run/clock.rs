@@ -1,8 +1,8 @@
 //! The physical clock of a machine: an oscillator with errors, and perhaps a time daemon.
 
-use super::course::Notes;
-use crate::poller::{Environment, Poller};
-use crate::scenario::{ClockSettings, Event, Happening, Role, Scenario};
+use super::course::{Look, Notes};
+use crate::poller::{Content, Environment, Poller};
+use crate::scenario::{ClockSettings, Event, Happening, Quantity, Role, Route, Scenario};
 use parking_lot::Mutex;
 use rand::Rng;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -33,6 +33,23 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    pub fn new(scenario: &Scenario, absolute_ns: Arc<AtomicU64>) -> Schedule {
+        let (events, scenario) = (Mutex::new(scenario.events.clone()), scenario.clone());
+        Schedule {
+            scenario,
+            absolute_ns,
+            zero_ns: OnceLock::new(),
+            end_ns: OnceLock::new(),
+            events,
+        }
+    }
+
+    /// The way of a message that leaves at an absolute time.
+    pub fn route(&self, regions: [usize; 2], machines: Option<[usize; 2]>, at_ns: u64) -> Route {
+        let machines = machines.filter(|_| self.end_ns.get().is_none());
+        Route { regions, machines, at_ns: self.relative(at_ns) }
+    }
+
     pub fn now_ns(&self) -> u64 {
         self.absolute_ns.load(Relaxed)
     }
@@ -93,9 +110,8 @@ impl Claim {
 
 /// What a time master says at a time of the scenario, if it knows the time.
 pub fn claim_of_master(scenario: &Scenario, master: usize, at_ns: i64) -> Option<Claim> {
-    let clock = &scenario.machines[master].clock;
-    let error_ns = clock.offset_ns(at_ns) + clock.gained_ns(at_ns);
-    Some(Claim { error_ns, epsilon_ns: clock.epsilon_ns?.unsigned_abs() })
+    let (error_ns, epsilon_ns) = scenario.time_of_master(master, at_ns)?;
+    Some(Claim { error_ns, epsilon_ns: epsilon_ns.unsigned_abs() })
 }
 
 pub fn no_signal() -> ClockError {
@@ -118,12 +134,14 @@ pub struct PhysicalClock {
 struct Host {
     schedule: Arc<Schedule>,
     machine: usize,
+    first_master: usize,
     rng: SmallRng,
 }
 
 impl PhysicalClock {
     pub fn new(schedule: Arc<Schedule>, machine: usize, rng: SmallRng) -> PhysicalClock {
-        let mut host = Host { schedule, machine, rng };
+        let first_master = schedule.scenario.machines.partition_point(|it| it.role != Role::Master);
+        let mut host = Host { schedule, machine, first_master, rng };
         PhysicalClock {
             poller: host.start_daemon(true),
             host,
@@ -154,12 +172,27 @@ impl PhysicalClock {
         self.host.claim(self.poller.as_ref().map(|poller| &poller.bound), now_ns)
     }
 
+    /// Runs the daemon, and notes the readings just before and after each poll. Returns the latter.
+    pub fn polls_until(&mut self, until_ns: u64) -> Vec<Look> {
+        let mut looks = Vec::new();
+        while let Some(old) = self.poller.as_ref().map(|poller| poller.bound.clone())
+            && let Some(at_ns) = self.next_poll(until_ns)
+        {
+            let then @ 0.. = self.host.schedule.relative(at_ns) else { continue };
+            let new = self.poller.as_ref().map(|poller| &poller.bound);
+            let claims = [Some(&old), new].map(|bound| self.host.claim(bound, at_ns));
+            claims.iter().for_each(|claim| self.notes.read(then, claim.as_ref().copied()));
+            looks.push((then, claims[1].as_ref().ok().copied()));
+        }
+        looks
+    }
+
     /// Runs the daemon until a poll ends, and returns when it did.
     fn next_poll(&mut self, until_ns: u64) -> Option<u64> {
         let poll = self.poller.as_mut()?.next_poll(until_ns, &mut self.host)?;
         let schedule = &self.host.schedule;
         if schedule.relative(poll.at_ns) >= 0 && schedule.end_ns.get().is_none() {
-            self.notes.poll(&poll, &schedule.scenario, self.host.settings().poll_ns?);
+            self.notes.poll(&poll, &schedule.scenario, self.host.settings().shortest_poll_ns()?);
         }
         Some(poll.at_ns)
     }
@@ -183,8 +216,18 @@ impl Host {
         let reached_ns = (offset_ns.abs() + then.min(0) / GLIDE).max(0);
         let error_ns =
             middle_ns.wrapping_sub(now_ns).cast_signed() + offset_ns.signum() * reached_ns;
-        let epsilon_ns = self.settings().epsilon_ns.map_or(measured_ns, i64::unsigned_abs);
+        let epsilon_ns = self.settings().epsilon_at(then).map_or(measured_ns, i64::unsigned_abs);
         Ok(Claim { error_ns, epsilon_ns })
+    }
+
+    /// When a datagram of a poll arrives. Of all losses, only those of `change` affect polls.
+    fn carry(&mut self, [from, to]: [usize; 2], at_ns: u64) -> Option<u64> {
+        let Scenario { network, machines, .. } = &self.schedule.scenario;
+        let route =
+            self.schedule.route([from, to].map(|at| machines[at].region), Some([from, to]), at_ns);
+        let loss = network.on(route, Quantity::Loss, 0.0);
+        let arrival_ns = at_ns + network.delay_ns(route, &mut self.rng);
+        (loss <= 0.0 || self.rng.random::<f64>() >= loss).then_some(arrival_ns)
     }
 
     fn start_daemon(&mut self, is_warm: bool) -> Option<Poller> {
@@ -210,22 +253,25 @@ impl Environment for Host {
         at_ns.saturating_add_signed(self.settings().gained_ns(self.schedule.relative(at_ns)))
     }
 
-    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, (u64, u64))> {
-        let scenario = &self.schedule.scenario;
-        let (index, master) = scenario.all(Role::Master).nth(master)?;
-        let region = scenario.machines[self.machine].region;
-        let asked_ns = at_ns + scenario.network.delay_ns(region, master.region, &mut self.rng);
-        let then = self.schedule.relative(asked_ns);
+    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, Content)> {
+        let (schedule, own) = (self.schedule.clone(), self.machine);
+        let index = self.first_master + master;
+        let asked_ns = self.carry([own, index], at_ns)?;
+        let then = schedule.relative(asked_ns);
         let is_lost = |it: &_| matches!(it, Happening::MastersLost(lost) if lost.contains(&index));
-        if self.schedule.has(then, |what| is_lost(what) || what.separates(self.machine, index))
-            || master.clock.paused_for_ns(then) > 0
+        if schedule
+            .has(then, |it| is_lost(it) || it.separates(own, index) || it.separates(index, own))
+            || schedule.scenario.machines[index].clock.paused_for_ns(then) > 0
         {
             return None;
         }
-        let Claim { error_ns, epsilon_ns } = claim_of_master(scenario, index, then)?;
-        let time_ns = asked_ns.saturating_add_signed(error_ns);
-        let back_ns = scenario.network.delay_ns(master.region, region, &mut self.rng);
-        Some((asked_ns + back_ns, (time_ns - epsilon_ns, time_ns + epsilon_ns)))
+        let content = claim_of_master(&schedule.scenario, index, then)
+            .map(|claim| claim.ends_ns().map(|ns| asked_ns.saturating_add_signed(ns)).into());
+        Some((self.carry([index, own], asked_ns)?, content))
+    }
+
+    fn tuning(&self, at_ns: u64) -> Option<(u64, u32)> {
+        self.settings().tuning_at(self.schedule.relative(at_ns))
     }
 
     fn awake_ns(&self, at_ns: u64) -> u64 {

@@ -1,7 +1,7 @@
 //! Crashes, restarts and pauses the servers at their times.
 
 use super::{Halt, Run, node};
-use crate::scenario::{Happening, Role};
+use crate::scenario::{Happening, Quantity, Role};
 use futures::future::pending;
 use sim::internal::Party;
 use sim::run::guarded;
@@ -12,11 +12,22 @@ impl Run<'_> {
         for at_ns in self.scenario.turning_points() {
             self.sleep_until(at_ns).await;
             self.name_leaders(at_ns);
+            self.tune_disks();
             // The timeline shows a jump when it happens, even if the machine is idle.
             self.links.clocks.values().for_each(|clock| _ = clock.0.lock().claim());
             self.follow_events(at_ns)?;
         }
         pending().await
+    }
+
+    pub(super) fn tune_disks(&self) {
+        let sync_ns = self.scenario.value_at(
+            Quantity::Sync,
+            self.scenario.sync_ns,
+            self.schedule.elapsed_ns(),
+        );
+        let sync_us = sync_ns.unsigned_abs() / 1_000;
+        self.world.lock().options_mut().sync_us = (sync_us, sync_us);
     }
 
     /// Gives each event that begins now its leader, if the group has one.

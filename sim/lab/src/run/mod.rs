@@ -9,6 +9,7 @@ mod course;
 mod disturb;
 mod drive;
 mod exhibit;
+pub mod fleet;
 #[cfg(not(target_family = "wasm"))]
 mod invariants;
 mod journal;
@@ -17,6 +18,8 @@ mod network;
 mod ordering;
 mod outages;
 mod outcome;
+#[cfg(test)]
+mod research;
 mod rows;
 mod script;
 mod session;
@@ -31,7 +34,7 @@ pub use course::ClockCourse;
 pub use outcome::Outcome;
 
 use crate::Progress;
-use crate::scenario::{Invalid, MS, Mix, Ordering, Role, SECOND, Scenario};
+use crate::scenario::{Invalid, MS, Mix, Ordering, Past, Quantity, Role, SECOND, Scenario};
 use clock::{GLIDE, Schedule};
 use futures::future::{Either, join_all, select};
 use journal::{Failed, Journal};
@@ -51,7 +54,7 @@ use std::time::Duration;
 use truetime::Timestamp;
 use truetime::TrueTime;
 use truetime::internal::SmallRng;
-use txn::client::{Client, ClientClock, ClientConfig, Placement};
+use txn::client::{Client, ClientClock, ClientConfig, Placement, TimestampBound};
 
 /// How often the clocks are sampled in a run. Each sample is a step of the progress.
 const SAMPLES: i64 = 500;
@@ -145,13 +148,7 @@ impl<'s> Run<'s> {
         world.collect_violations();
         world.allow_events(EVENTS_MAX);
         world.measure_only();
-        let schedule = Arc::new(Schedule {
-            scenario: scenario.clone(),
-            absolute_ns: world.absolute(),
-            zero_ns: Default::default(),
-            end_ns: Default::default(),
-            events: Mutex::new(scenario.events.clone()),
-        });
+        let schedule = Arc::new(Schedule::new(scenario, world.absolute()));
         let links = Arc::new(Links::new(schedule.clone(), seed));
         world.surround(links.clone());
         if scenario.has_cluster_time {
@@ -288,7 +285,12 @@ impl<'s> Run<'s> {
         let mut rng = stream(self.seed, FIRST_CLIENT_STREAM + u64::from(client));
         let workload = &self.scenario.workload;
         for _ in 0..workload.rounds {
-            let pause_ns = rng.random_range(workload.pause_ns / 2..=workload.pause_ns * 3 / 2);
+            let mean_ns = self.scenario.value_at(
+                Quantity::Pause,
+                workload.pause_ns,
+                self.schedule.elapsed_ns(),
+            );
+            let pause_ns = rng.random_range(mean_ns / 2..=mean_ns * 3 / 2);
             let left_ns = self.scenario.duration_ns - self.schedule.elapsed_ns();
             // The last sample of the clocks is due at the very end.
             self.sleep(pause_ns.min(left_ns + 1)).await;
@@ -301,6 +303,20 @@ impl<'s> Run<'s> {
             self.sleep_until(next_ns).await;
         }
         Ok(())
+    }
+
+    /// The bound of a read in a script.
+    fn bound(&self, past: Option<Past>) -> TimestampBound {
+        let length = |ns: i64| Duration::from_nanos(ns.unsigned_abs());
+        match past {
+            None => TimestampBound::Strong,
+            Some(Past::Stale(ns)) => TimestampBound::ExactStaleness(length(ns)),
+            Some(Past::Bounded(ns)) => TimestampBound::MaxStaleness(length(ns)),
+            Some(Past::At(ns)) => {
+                let zero = self.journal.borrow().first_state;
+                TimestampBound::ReadTimestamp(zero.plus_micros(ns.unsigned_abs() / 1_000))
+            }
+        }
     }
 
     /// Does what must precede a transaction: waits for the end of a pause, and asks the oracle.
@@ -349,6 +365,7 @@ impl<'s> Run<'s> {
                 wait(self.scenario.duration_ns * step / SAMPLES - self.schedule.elapsed_ns())
                     .await?;
                 self.sample_clocks();
+                self.tune_disks();
                 progress.step();
             }
             wait(PATIENCE).await?;

@@ -11,7 +11,7 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 use std::slice::from_ref;
 use truetime::internal::SmallRng;
-use txn::client::Placement;
+use txn::client::{Placement, TimestampBound};
 
 pub async fn work(run: &Run<'_>, named: Named) -> Result<(), Halt> {
     let rows = &rows(run.scenario.workload.rows, run.scenario.groups.len() as u32);
@@ -93,7 +93,7 @@ async fn round(
 async fn causal_reverse(run: &Run<'_>, team: &[Session<'_>], rows: [Key; 2], rng: &mut SmallRng) {
     let mut team: Vec<&Session<'_>> = team.iter().collect();
     team.shuffle(rng);
-    let slow = team[0].start_reading(Kind::Strong, &rows[..1]).await;
+    let slow = team[0].start_reading(TimestampBound::Strong, &rows[..1]).await;
     team[1].write("write after a read", &[&rows[0]]).await;
     team[2].write("write", &[&rows[1]]).await;
     let rest = async { Ok(slow?.get(&rows[1..]).await?.end()) };

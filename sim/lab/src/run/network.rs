@@ -2,7 +2,7 @@
 
 use super::clock::{PhysicalClock, Schedule};
 use super::ordering::{ProcessClock, widen_read};
-use crate::scenario::{Happening, Machine, Role};
+use crate::scenario::{Happening, Machine, Quantity, Role, Route};
 use parking_lot::Mutex;
 use proto::NodeId;
 use proto::operation::Call;
@@ -24,7 +24,7 @@ pub const OPERATOR: Party = Party::Client(0);
 /// The numbers of random streams. The world uses lower ones.
 const JITTER_STREAM: u64 = 100_000;
 const LOSS_STREAM: u64 = 100_001;
-const FIRST_CLOCK_STREAM: u64 = 101_000;
+pub const FIRST_CLOCK_STREAM: u64 = 101_000;
 
 /// The process that runs on a machine. A time master has none.
 pub fn party(machine: &Machine) -> Option<Party> {
@@ -113,11 +113,11 @@ impl Links {
     }
 
     /// Whether a message that leaves now is lost between two machines.
-    fn loses(&self, from: usize, to: usize) -> bool {
-        let at_ns = self.schedule.elapsed_ns();
+    fn loses(&self, route: Route) -> bool {
+        let Route { machines: Some([from, to]), at_ns, .. } = route else { return false };
+        let network = &self.schedule.scenario.network;
         let draws = |share: f64| share > 0.0 && self.losses.lock().random_bool(share);
-        let is_running = at_ns >= 0 && self.schedule.end_ns.get().is_none();
-        is_running && draws(self.schedule.scenario.network.loss)
+        at_ns >= 0 && draws(network.on(route, Quantity::Loss, network.loss).min(1.0))
             || self.schedule.has(at_ns, |what| match what {
                 Happening::Loss(share) => draws(*share),
                 other => other.separates(from, to),
@@ -147,11 +147,12 @@ impl Surroundings for Links {
         let scenario = &self.schedule.scenario;
         let now_ns = self.schedule.now_ns();
         let sides = self.side(from).zip(self.side(to));
-        if sides.is_some_and(|(from, to)| self.loses(from, to)) {
+        let regions = [from, to].map(|party| self.region(party));
+        let route = self.schedule.route(regions, sides.map(Into::into), now_ns);
+        if self.loses(route) {
             return None;
         }
-        let delay_ns =
-            scenario.network.delay_ns(self.region(from), self.region(to), &mut *self.rng.lock());
+        let delay_ns = scenario.network.delay_ns(route, &mut *self.rng.lock());
         let mut last_ns = self.last_ns.lock();
         let arrival_ns = last_ns.entry((from, to)).or_default();
         *arrival_ns = self.awake_ns(to, self.awake_ns(from, now_ns) + delay_ns).max(*arrival_ns);

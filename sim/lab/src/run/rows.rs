@@ -67,7 +67,8 @@ impl Performer for Client<'_> {
     async fn begin(&mut self, first: &Step) -> Result<(), Failed> {
         self.open = Some(match first.action {
             Action::Read(_) | Action::Begin { only_reads: true } => {
-                Open::Reading(self.session.start_reading(Kind::Strong, &[]).await?)
+                let bound = self.session.run.bound(first.past);
+                Open::Reading(self.session.start_reading(bound, &[]).await?)
             }
             _ => {
                 let operation = self.session.begin(Kind::ReadWrite).await?;

@@ -18,7 +18,7 @@ pub const ATTEMPTS_MAX: i64 = 32;
 
 /// A client of a named workload.
 pub struct Session<'r> {
-    run: &'r Run<'r>,
+    pub run: &'r Run<'r>,
     pub number: u32,
     pub client: Client,
 }
@@ -128,19 +128,24 @@ impl<'r> Session<'r> {
         result.map(drop)
     }
 
-    /// Reads rows in a transaction of their own.
+    /// Reads rows in a transaction of their own. A stale one reads ten seconds back.
     pub async fn read(&self, name: &str, kind: Kind, rows: &[Key]) {
-        let result = self.start_reading(kind, rows).await.map(Reader::end);
-        self.run.count(name, self.number, result);
-    }
-
-    /// Begins a read-only transaction with its first rows. A stale one reads ten seconds back.
-    pub async fn start_reading(&self, kind: Kind, rows: &[Key]) -> Result<Reader<'_>, Failed> {
-        let operation = self.begin(kind).await?;
         let bound = match kind {
             Kind::Stale => TimestampBound::ExactStaleness(Duration::from_secs(10)),
             _ => TimestampBound::Strong,
         };
+        let result = self.start_reading(bound, rows).await.map(Reader::end);
+        self.run.count(name, self.number, result);
+    }
+
+    /// Begins a read-only transaction with its first rows.
+    pub async fn start_reading(
+        &self,
+        bound: TimestampBound,
+        rows: &[Key],
+    ) -> Result<Reader<'_>, Failed> {
+        let kind = if bound == TimestampBound::Strong { Kind::Strong } else { Kind::Stale };
+        let operation = self.begin(kind).await?;
         let snapshot = self.client.snapshot(bound)?;
         let at = snapshot.timestamp();
         let until = self.uncertainty_us(kind).map(|us| at.plus_micros(us));
@@ -159,9 +164,9 @@ impl<'r> Session<'r> {
             return None;
         }
         let machines = scenario.machines.iter().filter(|machine| machine.role != Role::Master);
-        Some(
-            2 * machines.filter_map(|it| it.clock.epsilon_ns).max()?.unsigned_abs().div_ceil(1_000),
-        )
+        let epsilons =
+            machines.filter_map(|it| it.clock.epsilon_at(self.run.schedule.elapsed_ns()));
+        Some(2 * epsilons.max()?.unsigned_abs().div_ceil(1_000))
     }
 
     /// Reads rows at their leaders, with the timestamps of their versions.
@@ -208,6 +213,9 @@ impl Reader<'_> {
             self.snapshot = self.session.client.snapshot(TimestampBound::Strong)?;
         }
         let values = self.snapshot.get_many(rows).await?;
+        if self.operation.kind == Kind::Stale {
+            self.at = self.snapshot.timestamp(); // the first read fixes an open bound
+        }
         self.operation
             .reads
             .extend(rows.iter().cloned().zip(values.iter().map(|it| cell(it.as_ref()))));

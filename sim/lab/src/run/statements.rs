@@ -53,7 +53,7 @@ pub async fn work(run: &Run<'_>) -> Result<(), Halt> {
                 let session = |(number, database)| Session::new(run, number, database);
                 script::play(run, steps, (1..).zip(&clients).map(session).collect()).await
             }
-            Mix::Named(_) => unreachable!("a named workload has no set-up"),
+            Mix::Named(_) | Mix::Idle => unreachable!("a named workload has no set-up"),
         }
     };
     let changes = run.scenario.events.iter().map(|event| change_schema(run, event, &clients));
@@ -213,7 +213,12 @@ impl<'r> Session<'r> {
             run.before_transaction(self.number, only_reads).await?;
             let mut origin = &transaction.script[0].0;
             let attempt = async {
-                self.start(only_reads, transaction.isolation, &mut age).await?;
+                self.start(
+                    only_reads.then_some(TimestampBound::Strong),
+                    transaction.isolation,
+                    &mut age,
+                )
+                .await?;
                 for (line, sql) in &transaction.script {
                     origin = line;
                     self.statement(sql, params).await?.collect().await?;
@@ -233,12 +238,12 @@ impl<'r> Session<'r> {
 
     async fn start(
         &mut self,
-        only_reads: bool,
+        read_at: Option<TimestampBound>,
         isolation: Isolation,
         age: &mut Option<Age>,
     ) -> Result<(), Error> {
-        self.open = Some(if only_reads {
-            Open::Reading(Box::new(self.database.begin_read_only(TimestampBound::Strong).await?))
+        self.open = Some(if let Some(bound) = read_at {
+            Open::Reading(Box::new(self.database.begin_read_only(bound).await?))
         } else {
             let txn = self.database.begin_transaction(*age).await?;
             *age = Some(txn.age());
@@ -297,8 +302,11 @@ impl<'r> Session<'r> {
 impl Performer for Session<'_> {
     async fn begin(&mut self, first: &Step) -> Result<(), Failed> {
         let only_reads = self.examine(first)?;
+        if first.past.is_some() && !only_reads {
+            return Err(Failed::Mistake(first.origin.invalid("only a query can read the past")));
+        }
         self.run.before_transaction(self.number, only_reads).await?;
-        self.start(only_reads, first.isolation, &mut None)
+        self.start(only_reads.then(|| self.run.bound(first.past)), first.isolation, &mut None)
             .await
             .map_err(|error| self.failure(None, &error))
     }

@@ -5,7 +5,7 @@ use history::Anomaly;
 
 const SEED: u64 = 1;
 
-fn outcome(text: &str) -> Outcome {
+pub(super) fn outcome(text: &str) -> Outcome {
     println!("seed {SEED}:\n{text}");
     let outcome = play(&Scenario::read(text, &[]).unwrap(), SEED, &Silent).unwrap();
     assert_eq!(outcome.breakdown, None);

@@ -67,7 +67,7 @@ impl Shown {
     /// The interval of a clock without a daemon, from the scenario alone.
     fn by_settings(&self, lane: usize, at: i64) -> Option<Ends> {
         let (clock, at_ns) = (&self.machine(lane).clock, at * 1_000 + 999);
-        let epsilon_ns = clock.epsilon_ns.filter(|_| clock.poll_ns.is_none())?;
+        let epsilon_ns = clock.epsilon_at(at_ns).filter(|_| clock.poll_ns.is_none())?;
         let error_ns = clock.offset_ns(at_ns) + clock.gained_ns(at_ns);
         Some([error_ns - epsilon_ns, error_ns + epsilon_ns].map(|ns| ns / 1_000))
     }
@@ -330,16 +330,5 @@ fn each_outage_names_its_cause() {
         );
         assert_eq!(shown.outcome.causes, [cause]);
         assert_eq!(shown.check(), Ok(()));
-    }
-}
-
-#[test]
-fn a_span_outlives_two_masters_that_smear() {
-    let text = "duration = '8min'\ncluster.masters = 4\nworkload = { name = 'writes', clients = 1, pause = '1min' }
-                clocks = { all.poll = '1min', all.applied_drift = '2000ppm', m1.leap_second = { at = '0s', smear = '24h' }, m2.leap_second = { at = '0s', smear = '24h' } }";
-    for (span, losses) in [("false", 4), ("true", 0)] {
-        let scenario = Scenario::read(text, &[("span".into(), span.into())]).unwrap();
-        let clocks = play(&scenario, 0, &Silent).unwrap().clocks;
-        assert_eq!(clocks.iter().filter(|clock| clock.notes.loss.is_some()).count(), losses);
     }
 }

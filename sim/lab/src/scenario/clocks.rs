@@ -1,9 +1,12 @@
 //! The section `clocks`: what each clock claims, and how it errs.
 
+use super::changes::{Change, Rate, value_at};
 use super::cluster::select;
 use super::document::{Node, Result, Section};
+use super::quantities::RATE_MAX;
 use super::replay::Replay;
-use super::{DURATION_MAX, Files, MS, Machine, Network, Ordering, Role, SECOND};
+use super::{DURATION_MAX, Files, MS, Machine, Network, Ordering, Quantity, Role, SECOND};
+use sim::world::stream;
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 use std::ops::Range;
@@ -23,11 +26,12 @@ pub const KEYS: &[&str] = &[
     "evict",
     "span",
 ];
-/// A time master has no daemon, and so lacks the last four keys.
-const MASTER_KEYS: &[&str] = KEYS.split_at(8).0;
+/// The keys that only a time master has. It has no daemon, and so lacks the last four above.
+pub const MASTER_KEYS: &[&str] = &["kind", "growth", "sync_every"];
 
+/// Each key of each machine draws from a random stream of its own, from this number on.
+const FIRST_DRAW_STREAM: u64 = 200_000;
 pub(super) const OFFSET_MAX: i64 = 60 * SECOND;
-const RATE_MAX: f64 = 200_000.0;
 const CHANGES_MAX: usize = 100;
 const DAY: i64 = 86_400 * SECOND;
 
@@ -39,7 +43,7 @@ pub struct ClockSettings {
     offset_ns: i64,
     /// Measured errors. No poll sees them either.
     replay: Option<Arc<Replay>>,
-    drift_ppm: f64,
+    drift: Rate,
     /// The amplitude and the period of a sine in the rate.
     wave: Option<(f64, i64)>,
     /// When the clock jumps, and by how much.
@@ -53,6 +57,13 @@ pub struct ClockSettings {
     pub evict: bool,
     /// Whether a poll without a majority takes the span of the answers.
     pub spans: bool,
+    /// The changes of its quantities, in the order of their starts.
+    changes: Vec<Change>,
+    /// Whether it is a master with an atomic clock, and not with a GPS receiver.
+    pub is_atomic: bool,
+    /// How fast the bound of such a master grows, and how often it is synchronised.
+    pub(super) growth: Rate,
+    pub(super) sync_every_ns: i64,
 }
 
 /// A time in which a machine does nothing.
@@ -65,12 +76,54 @@ pub struct Pause {
 impl ClockSettings {
     pub(super) fn new(role: Role) -> ClockSettings {
         let epsilon_ns = Some(if role == Role::Master { 0 } else { 4 * MS });
-        ClockSettings { epsilon_ns, applied_ppm: 200, evict: true, ..ClockSettings::default() }
+        let (growth, sync_every_ns) = (Rate::constant(0.001), 3_600 * SECOND);
+        let usual = ClockSettings::default();
+        ClockSettings { epsilon_ns, applied_ppm: 200, evict: true, growth, sync_every_ns, ..usual }
+    }
+
+    /// Whether the clock has this quantity, so that an event can change it.
+    pub(super) fn has(&self, quantity: Quantity) -> bool {
+        match quantity {
+            Quantity::Epsilon => self.epsilon_ns.is_some(),
+            Quantity::Poll | Quantity::AppliedDrift => self.poll_ns.is_some(),
+            Quantity::Growth => self.is_atomic,
+            _ => true,
+        }
+    }
+
+    pub(super) fn follow(&mut self, changes: Vec<Change>) {
+        let of = |quantity| Vec::from_iter(changes.iter().filter(|it| it.quantity == quantity));
+        self.drift = self.drift.with(&of(Quantity::Drift));
+        self.growth = self.growth.with(&of(Quantity::Growth));
+        self.changes = changes;
+    }
+
+    fn at(&self, quantity: Quantity, base: i64, at_ns: i64) -> i64 {
+        let changes = self.changes.iter().filter(|it| it.quantity == quantity);
+        value_at(base as f64, at_ns, changes).round() as i64
+    }
+
+    /// The claimed bound at a time, unless the daemon measures it.
+    pub fn epsilon_at(&self, at_ns: i64) -> Option<i64> {
+        Some(self.at(Quantity::Epsilon, self.epsilon_ns?, at_ns))
+    }
+
+    /// The interval between polls and the applied drift at a time, if there is a daemon.
+    pub fn tuning_at(&self, at_ns: i64) -> Option<(u64, u32)> {
+        let applied_ppm = self.at(Quantity::AppliedDrift, self.applied_ppm.into(), at_ns);
+        Some((self.at(Quantity::Poll, self.poll_ns?, at_ns).unsigned_abs(), applied_ppm as u32))
+    }
+
+    /// The shortest interval between polls in the whole run.
+    pub fn shortest_poll_ns(&self) -> Option<i64> {
+        let changes = self.changes.iter().filter(|it| it.quantity == Quantity::Poll);
+        Some(changes.map(|it| it.to as i64).fold(self.poll_ns?, i64::min))
     }
 
     /// The error that no poll sees.
     pub fn offset_ns(&self, at_ns: i64) -> i64 {
-        self.offset_ns + self.replay.as_ref().map_or(0, |replay| replay.offset_ns(at_ns))
+        self.at(Quantity::Offset, self.offset_ns, at_ns)
+            + self.replay.as_ref().map_or(0, |replay| replay.offset_ns(at_ns))
     }
 
     /// What the oscillator has gained by a time. It is exact until the workload starts.
@@ -86,7 +139,7 @@ impl ClockSettings {
             .filter(|it| it.stops_clock)
             .map(|it| passed(&it.during, at_ns))
             .sum();
-        ((self.drift_ppm * at_ns as f64 + wave) / 1e6) as i64 - stopped
+        ((self.drift.sum(at_ns) + wave) / 1e6) as i64 - stopped
     }
 
     /// The same with the steps and the leap second.
@@ -113,20 +166,25 @@ impl ClockSettings {
         pause.map_or(0, |pause| pause.during.end.abs_diff(at_ns))
     }
 
-    fn set(&mut self, node: &Node, duration_ns: i64) -> Result<()> {
+    fn set(&mut self, node: &Node, duration_ns: i64, (seed, machine): (u64, u64)) -> Result<()> {
+        let key = KEYS.iter().chain(MASTER_KEYS).take_while(|key| **key != node.key).count() as u64;
+        let draw = |quantity: Quantity| {
+            quantity.draw(node, &mut stream(seed, FIRST_DRAW_STREAM + 100 * machine + key))
+        };
         let at = |section: Section<'_>| section.require("at")?.moment(duration_ns);
         let rate = |node: &Node| node.measure("ppm", -RATE_MAX..=RATE_MAX);
         let offset = |node: &Node| node.duration(-OFFSET_MAX..=OFFSET_MAX);
         match &*node.key {
             "epsilon" if node.is("measured") => self.epsilon_ns = None,
-            "epsilon" => self.epsilon_ns = Some(node.duration(0..=2 * SECOND)?),
-            "offset" => self.offset_ns = offset(node)?,
-            "drift" => self.drift_ppm = rate(node)?,
+            "epsilon" => self.epsilon_ns = Some(draw(Quantity::Epsilon)? as i64),
+            "offset" => self.offset_ns = draw(Quantity::Offset)? as i64,
+            "drift" => self.drift = Rate::constant(draw(Quantity::Drift)?),
             "poll" if node.is("never") => self.poll_ns = None,
-            "poll" => self.poll_ns = Some(node.duration(100 * MS..=DURATION_MAX)?),
-            "applied_drift" => {
-                self.applied_ppm = node.measure("ppm", 1.0..=RATE_MAX)?.round() as u32
-            }
+            "poll" => self.poll_ns = Some(draw(Quantity::Poll)? as i64),
+            "applied_drift" => self.applied_ppm = draw(Quantity::AppliedDrift)?.round() as u32,
+            "kind" => self.is_atomic = node.one_of(&[("gps", false), ("atomic", true)])?,
+            "growth" => self.growth = Rate::constant(draw(Quantity::Growth)?),
+            "sync_every" => self.sync_every_ns = draw(Quantity::SyncEvery)? as i64,
             "evict" => self.evict = node.flag()?,
             "span" => self.spans = node.flag()?,
             "wave" => {
@@ -189,7 +247,7 @@ pub fn read(
     network: &Network,
     ordering: Ordering,
     duration_ns: i64,
-    files: &Files,
+    (files, seed): (&Files, u64),
     machines: &mut [Machine],
 ) -> Result<Vec<String>> {
     let (mut replays, mut remarks) = (BTreeMap::new(), Vec::new());
@@ -202,7 +260,8 @@ pub fn read(
             )));
         }
         select(&section.key, section, None, network, machines)?;
-        section.section(if is_of_masters(&section.key) { MASTER_KEYS } else { KEYS })?;
+        let of_masters = [&KEYS[..KEYS.len() - 4], MASTER_KEYS].concat();
+        section.section(if is_of_masters(&section.key) { &of_masters } else { KEYS })?;
         if let Some(node) = section.get("replay") {
             replays.insert(
                 &section.key,
@@ -223,8 +282,9 @@ pub fn read(
             machine.clock.replay =
                 replays.get(&section.key).cloned().or(machine.clock.replay.take());
         }
+        let draws = (seed, 3 * u64::from(machine.number) + machine.role as u64);
         let clock = &mut machine.clock;
-        settings.iter().try_for_each(|node| clock.set(node, duration_ns))?;
+        settings.iter().try_for_each(|node| clock.set(node, duration_ns, draws))?;
         let last = |key: &str| settings.iter().rfind(|node| node.key == key);
         if last("epsilon").is_none() && clock.poll_ns.is_some() {
             clock.epsilon_ns = None;
@@ -286,6 +346,11 @@ pub fn remarks(top: Section<'_>, machines: &[Machine], compares: bool) -> Result
                 "`{}` ({}) has no effect, because no clock has `poll`.",
                 node.key, node.origin
             ));
+        }
+        let of_atomic = ["growth", "sync_every"].iter().filter_map(|key| section.get(key));
+        for node in of_atomic.filter(|_| !machines.iter().any(|it| it.clock.is_atomic)) {
+            let Node { key, origin, .. } = node;
+            remarks.push(format!("`{key}` ({origin}) has no effect, because no master is atomic."));
         }
     }
     if let Some(machine) = polling.find(|machine| machine.clock.offset_ns != 0) {

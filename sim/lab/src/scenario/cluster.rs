@@ -62,6 +62,9 @@ pub fn machines(
     for (role, section) in
         [(Role::Server, cluster), (Role::Client, workload), (Role::Master, cluster)]
     {
+        if role == Role::Client && super::workload::is_idle(workload) {
+            continue;
+        }
         let places = places(section.get(role.plural()), network.regions.len(), |name, at| {
             network.find(name, at)
         })?;

@@ -3,17 +3,21 @@
 //! `document` turns a file and the flags into a tree whose values know their line, and `values`
 //! reads numbers with units from it. The other modules each read one section.
 
+mod changes;
 mod clocks;
 mod cluster;
 mod document;
 mod edit;
 mod events;
+mod masters;
 mod network;
+mod quantities;
 mod replay;
 mod steps;
 #[cfg(test)]
 mod tests;
 mod values;
+mod variables;
 mod workload;
 
 pub use clocks::ClockSettings;
@@ -21,8 +25,9 @@ pub use cluster::{Group, Machine, Role};
 pub use document::{Invalid, Origin, with_event};
 pub use edit::{value_of, with_choice};
 pub use events::{Event, Happening};
-pub use network::{Network, THREE_CONTINENTS};
-pub use steps::{Action, Step};
+pub use network::{Network, Route, THREE_CONTINENTS};
+pub use quantities::Quantity;
+pub use steps::{Action, Past, Step};
 pub use values::{MS, SECOND, quantity};
 pub use workload::{
     Constant, Draw, Invariant, Isolation, Mix, Named, Script, Transaction, Workload,
@@ -48,7 +53,10 @@ pub fn no_files(_: &str) -> std::result::Result<String, String> {
         .into())
 }
 
-const DURATION_MAX: i64 = 3_600 * SECOND;
+const DURATION_MAX: i64 = 7 * 24 * HOUR;
+const HOUR: i64 = 3_600 * SECOND;
+/// The most answers of time masters in a run that is longer than an hour, or has no workload.
+const ANSWERS_MAX: i64 = 30_000_000;
 const KEYS: &[&str] = &[
     "title",
     "duration",
@@ -62,6 +70,7 @@ const KEYS: &[&str] = &[
     "workload",
     "events",
     "invariants",
+    "values",
 ];
 
 /// How transactions get their timestamps.
@@ -124,32 +133,42 @@ pub struct Scenario {
 impl Scenario {
     /// Reads the text of a file. `choices` replace its values.
     pub fn read(text: &str, choices: &[Choice]) -> Result<Scenario> {
-        Scenario::read_with(text, choices, &no_files)
+        Scenario::read_with(text, choices, &no_files, 0)
     }
 
-    /// Like [`read`](Self::read), for a scenario that may name other files.
-    pub fn read_with(text: &str, choices: &[Choice], files: &Files) -> Result<Scenario> {
+    /// Like [`read`](Self::read), for a scenario that may name other files, or draw values.
+    pub fn read_with(text: &str, choices: &[Choice], files: &Files, seed: u64) -> Result<Scenario> {
         let mut document = Node::parse(text)?;
         for (key, value) in choices {
             for path in paths_of(key, &document)? {
                 document.set(&path, key, value)?;
             }
         }
+        variables::substitute(&mut document, &short_keys())?;
         let top = document.section(KEYS)?;
+        let scenario = Scenario::of(top, (files, seed))?;
+        scenario.check_size(top).map(|()| scenario)
+    }
+
+    fn of(top: Section<'_>, sources: (&Files, u64)) -> Result<Scenario> {
         let duration_ns = top.or("duration", 10 * SECOND, |it| it.duration(MS..=DURATION_MAX))?;
         let ordering = top.or("ordering", Ordering::TrueTime, |it| it.one_of(&Ordering::ALL))?;
-        let network = network::read(top.section("network", network::KEYS)?)?;
+        let mut network = network::read(top.section("network", network::KEYS)?)?;
         let cluster = top.section("cluster", cluster::KEYS)?;
         let work = top.section("workload", workload::KEYS)?;
         let mut machines = cluster::machines(cluster, work, &network)?;
-        let mut remarks = clocks::read(top, &network, ordering, duration_ns, files, &mut machines)?;
+        let mut remarks =
+            clocks::read(top, &network, ordering, duration_ns, sources, &mut machines)?;
         let [has_commit_wait, compares_clocks, has_cluster_time] =
             switches(top, ordering, &mut remarks)?;
         if has_cluster_time {
             remarks.extend(clocks::for_cluster_time(top, &mut machines)?);
         }
         remarks.extend(clocks::remarks(top, &machines, compares_clocks)?);
-        let workload = workload::read(top, work, &machines, &network, duration_ns)?;
+        let workload = workload::read(work, &machines, duration_ns)?;
+        if matches!(workload.mix, Mix::Idle) {
+            remarks.extend(without_servers(top, ordering == Ordering::TrueTime, has_cluster_time)?);
+        }
         if matches!(ordering, Ordering::Hybrid | Ordering::Oracle)
             && (workload.setup.is_some() || workload.has_snapshot_isolation())
         {
@@ -167,7 +186,8 @@ impl Scenario {
         };
         let events = setting.read(top)?;
         events.iter().for_each(|event| event.move_clocks(&mut machines));
-        let sync_ns = cluster.or("sync", MS / 10, |it| it.duration(1_000..=SECOND))?;
+        network.changes = events::distribute_changes(&events, &mut machines);
+        let sync_ns = cluster.or("sync", MS / 10, |it| Ok(Quantity::Sync.read(it)? as i64))?;
         Ok(Scenario {
             title: top.or("title", "A scenario", Node::name)?.into(),
             duration_ns,
@@ -189,6 +209,29 @@ impl Scenario {
         })
     }
 
+    /// Refuses a run that would take too long.
+    fn check_size(&self, top: Section<'_>) -> Result<()> {
+        workload::check_rounds(top, top.section("workload", workload::KEYS)?, self.rounds())?;
+        let polls = self.machines.iter().filter_map(|it| it.clock.shortest_poll_ns());
+        let answers = polls.map(|ns| self.duration_ns / ns).sum::<i64>()
+            * self.all(Role::Master).count() as i64;
+        if answers > ANSWERS_MAX
+            && (self.duration_ns > HOUR || matches!(self.workload.mix, Mix::Idle))
+        {
+            return Err(top.blame("duration").invalid(format!(
+                "the masters would answer {answers} polls; the limit is {ANSWERS_MAX}\n\
+                 Hint: shorten `duration`, or lengthen `poll`"
+            )));
+        }
+        Ok(())
+    }
+
+    /// The value of `sync` or `pause` at a time.
+    pub fn value_at(&self, quantity: Quantity, base: i64, at_ns: i64) -> i64 {
+        let changes = self.network.changes.iter().filter(|it| it.quantity == quantity);
+        changes::value_at(base as f64, at_ns, changes) as i64
+    }
+
     /// The machines with a role, each with its index in `machines`.
     pub fn all(&self, role: Role) -> impl Iterator<Item = (usize, &Machine)> {
         self.machines.iter().enumerate().filter(move |(_, machine)| machine.role == role)
@@ -203,7 +246,15 @@ impl Scenario {
     pub fn turning_points(&self) -> BTreeSet<i64> {
         let events = self.events.iter().flat_map(|event| [event.during.start, event.during.end]);
         let clocks = self.machines.iter().flat_map(|machine| machine.clock.turning_points());
-        events.chain(clocks).filter(|at_ns| *at_ns < i64::MAX).collect()
+        let ramps = self.events.iter().filter_map(|event| match &event.what {
+            Happening::Change(change) => Some([
+                change.during.start + change.ramp_ns,
+                change.during.end.saturating_sub(1_000),
+            ]),
+            _ => None,
+        });
+        let ramps = ramps.flatten().filter(|at_ns| *at_ns <= self.duration_ns);
+        events.chain(ramps).chain(clocks).filter(|at_ns| *at_ns < i64::MAX).collect()
     }
 
     /// The time of the longest round trip, a sync, and a commit wait.
@@ -228,6 +279,33 @@ fn switches(top: Section<'_>, ordering: Ordering, remarks: &mut Vec<String>) -> 
     Ok([has_commit_wait, compares && has_commit_wait, has_cluster_time])
 }
 
+/// Refuses or names the settings that need running servers.
+fn without_servers(
+    top: Section<'_>,
+    has_truetime: bool,
+    has_cluster_time: bool,
+) -> Result<Vec<String>> {
+    for (key, is_refused) in [("ordering", !has_truetime), ("time", has_cluster_time)] {
+        if is_refused {
+            return Err(top.blame(key).invalid(format!("this `{key}` needs a workload")));
+        }
+    }
+    let cluster = top.section("cluster", cluster::KEYS)?;
+    let of_cluster = ["leaders", "replicas", "oracle", "lease", "sync"].map(|key| cluster.get(key));
+    let unused =
+        ["commit_wait", "compare_clocks"].map(|key| top.get(key)).into_iter().chain(of_cluster);
+    let remark = |Node { key, origin, .. }: &Node| {
+        format!("`{key}` ({origin}) has no effect without a workload.")
+    };
+    Ok(unused.flatten().map(remark).collect())
+}
+
+/// The keys that `--set` takes without their section.
+fn short_keys() -> Vec<&'static str> {
+    [&KEYS[..6], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS, clocks::MASTER_KEYS]
+        .concat()
+}
+
 /// The paths that a key of `--set` would change.
 pub fn places_of(text: &str, key: &str) -> Vec<String> {
     let paths = Node::parse(text).and_then(|document| paths_of(key, &document));
@@ -246,18 +324,21 @@ fn paths_of(key: &str, document: &Node) -> Result<Vec<Vec<String>>> {
     if let Some((section, _)) = sections.iter().find(|(_, keys)| keys.contains(&key)) {
         return Ok(vec![path(&[section, key])]);
     }
-    if !clocks::KEYS.contains(&key) {
-        let known =
-            [&KEYS[..6], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS].concat();
-        return Err(Origin::Flag(key.into()).unknown("key", key, &known));
+    if document.get("values").is_some_and(|values| values.get(key).is_some()) {
+        return Ok(vec![path(&["values", key])]);
+    }
+    let of_masters = clocks::MASTER_KEYS.contains(&key);
+    if !clocks::KEYS.contains(&key) && !of_masters {
+        return Err(Origin::Flag(key.into()).unknown("key", key, &short_keys()));
     }
     let clocks = document.get("clocks").map_or(Ok(&[][..]), Node::entries)?;
-    let with_key =
-        clocks.iter().filter(|it| it.get(key).is_some() && !clocks::is_of_masters(&it.key));
+    let with_key = clocks
+        .iter()
+        .filter(|it| it.get(key).is_some() && clocks::is_of_masters(&it.key) == of_masters);
     let mut paths: Vec<_> = with_key.map(|clock| path(&["clocks", &clock.key, key])).collect();
     // Every clock claims a bound, whether the file says so or not.
     if paths.is_empty() || key == "epsilon" {
-        paths.push(path(&["clocks", "all", key]));
+        paths.push(path(&["clocks", if of_masters { "masters" } else { "all" }, key]));
     }
     Ok(paths)
 }

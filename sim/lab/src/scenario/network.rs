@@ -1,15 +1,18 @@
 //! The section `network`: regions, and the delays between them.
 
-use super::MS;
+use super::changes::{Change, Place, value_at};
 use super::document::{Node, Result, Section};
+use super::quantities::{DELAY_MAX, DELAY_MIN};
+use super::{MS, Quantity};
 use rand::Rng;
 use std::collections::BTreeSet;
 
-pub const KEYS: &[&str] = &["preset", "regions", "delays", "distance", "jitter", "loss"];
+pub const KEYS: &[&str] =
+    &["preset", "regions", "delays", "distance", "jitter", "loss", "queue", "congested"];
 
 pub const REGIONS_MAX: usize = 32;
-const DELAY_MIN: i64 = 1_000;
-const DELAY_MAX: i64 = 500 * MS;
+/// A lease allows for so many mean waits in a queue.
+const QUEUES: f64 = 5.0;
 /// The one-way delay inside a region, unless a matrix gives another.
 const LOCAL_NS: i64 = MS / 10;
 
@@ -39,15 +42,55 @@ pub struct Network {
     pub jitter: f64,
     /// The share of messages that are lost.
     pub loss: f64,
+    /// The mean wait in a queue, and the share of messages that meet one.
+    queue_ns: f64,
+    congested: f64,
+    /// The changes of all these, in the order of their starts.
+    pub(super) changes: Vec<Change>,
+}
+
+/// The way of a message, from its sender to its receiver.
+#[derive(Clone, Copy)]
+pub struct Route {
+    pub regions: [usize; 2],
+    /// `None` if no event affects the message.
+    pub machines: Option<[usize; 2]>,
+    /// When it leaves.
+    pub at_ns: i64,
 }
 
 impl Network {
-    /// Draws the delay of one message between two regions.
-    pub fn delay_ns(&self, from: usize, to: usize, rng: &mut impl Rng) -> u64 {
-        (self.delays_ns[from][to] as f64 * (1.0 + self.jitter * rng.random::<f64>())) as u64
+    /// Draws the delay of one message.
+    pub fn delay_ns(&self, route: Route, rng: &mut impl Rng) -> u64 {
+        let [from, to] = route.regions;
+        let fixed_ns = self.on(route, Quantity::Delay, self.delays_ns[from][to] as f64);
+        let late = self.on(route, Quantity::Jitter, self.jitter) * rng.random::<f64>();
+        let queue_ns = self.on(route, Quantity::Queue, self.queue_ns);
+        let waits = queue_ns > 0.0
+            && rng.random::<f64>() < self.on(route, Quantity::Congested, self.congested);
+        let waited_ns = if waits { -queue_ns * (1.0 - rng.random::<f64>()).ln() } else { 0.0 };
+        (fixed_ns * (1.0 + late) + waited_ns) as u64
     }
 
-    /// The longest delay that a message can have.
+    /// The value of a quantity for a message.
+    pub fn on(
+        &self,
+        Route { regions, machines, at_ns }: Route,
+        quantity: Quantity,
+        base: f64,
+    ) -> f64 {
+        let applies = |change: &&Change| {
+            change.quantity == quantity
+                && machines.is_some_and(|[from, to]| match &change.place {
+                    Place::Link(link) => link.joins(from, to),
+                    Place::BetweenRegions => regions[0] != regions[1],
+                    _ => true,
+                })
+        };
+        value_at(base, at_ns, self.changes.iter().filter(applies))
+    }
+
+    /// The longest delay that a message usually has, before any change.
     pub fn longest_ns(&self) -> i64 {
         self.longest_among(&(0..self.regions.len()).collect())
     }
@@ -56,7 +99,7 @@ impl Network {
     pub fn longest_among(&self, regions: &BTreeSet<usize>) -> i64 {
         let from = |from: &usize| regions.iter().map(|to| self.delays_ns[*from][*to]).max();
         let longest = regions.iter().filter_map(from).max().unwrap_or(0);
-        (longest as f64 * (1.0 + self.jitter)) as i64
+        (longest as f64 * (1.0 + self.jitter) + QUEUES * self.queue_ns) as i64
     }
 
     pub(super) fn region(&self, node: &Node) -> Result<usize> {
@@ -95,8 +138,16 @@ pub fn read(section: Section<'_>) -> Result<Network> {
             row[region] = local_ns;
         }
     }
-    let jitter = section.or("jitter", 10.0, |it| it.measure("%", 0.0..=200.0))? / 100.0;
-    Ok(Network { regions, delays_ns, jitter, loss: section.or("loss", 0.0, Node::share)? })
+    let value = |key, usual, quantity: Quantity| section.or(key, usual, |it| quantity.read(it));
+    Ok(Network {
+        regions,
+        delays_ns,
+        jitter: value("jitter", 0.1, Quantity::Jitter)?,
+        loss: value("loss", 0.0, Quantity::Loss)?,
+        queue_ns: value("queue", 0.0, Quantity::Queue)?,
+        congested: value("congested", 1.0, Quantity::Congested)?,
+        changes: Vec::new(),
+    })
 }
 
 fn names(node: &Node) -> Result<Vec<String>> {

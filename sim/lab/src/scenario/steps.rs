@@ -1,5 +1,6 @@
 //! The list `workload.script`: steps that several clients take in a fixed order.
 
+use super::DURATION_MAX;
 use super::document::{Node, Origin, Result, Section};
 use super::workload::{ITEMS_MAX, Isolation, statement};
 use proto::Key;
@@ -7,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 const ACTIONS: [&str; 4] = ["do", "read", "write", "sql"];
+const BOUNDS: [&str; 3] = ["staleness", "max_staleness", "as_of"];
 
 #[derive(Clone, Debug)]
 pub struct Step {
@@ -18,6 +20,18 @@ pub struct Step {
     /// The name and the isolation of the transaction, if the step begins one.
     pub name: String,
     pub isolation: Isolation,
+    /// The time that the transaction reads at, unless it is strong or writes.
+    pub past: Option<Past>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Past {
+    /// Exactly so long ago.
+    Stale(i64),
+    /// The newest time that needs no wait, but at most so long ago.
+    Bounded(i64),
+    /// This time of the scenario.
+    At(i64),
 }
 
 #[derive(Clone, Debug)]
@@ -72,17 +86,19 @@ pub fn read(
     let names: Vec<String> = (1..=clients).map(|number| format!("c{number}")).collect();
     let clients: Vec<(&str, u32)> = names.iter().map(String::as_str).zip(1..).collect();
     let step = |(number, node): (usize, &Node)| {
-        let section =
-            node.section(&[&ACTIONS[..], &["client", "at", "name", "isolation"]].concat())?;
+        let section = node
+            .section(&[&ACTIONS[..], &BOUNDS, &["client", "at", "name", "isolation"]].concat())?;
         let [kind] = ACTIONS.iter().filter_map(|key| section.get(key)).collect::<Vec<_>>()[..]
         else {
             return Err(node.invalid(format!("a step needs exactly one of {}", ACTIONS.join(", "))));
         };
+        let action = action(kind, workload.get("setup").is_some())?;
         Ok(Step {
+            past: past(section, &action, duration_ns)?,
             origin: kind.origin.clone(),
             client: section.require("client")?.one_of(&clients)?,
             at_ns: section.get("at").map(|it| it.moment(duration_ns)).transpose()?,
-            action: action(kind, workload.get("setup").is_some())?,
+            action,
             name: section.or("name", format!("step {number}"), |it| it.name().map(String::from))?,
             isolation: section.or("isolation", isolation, Isolation::read)?,
         })
@@ -94,6 +110,24 @@ pub fn read(
         return Err(list.invalid("`script` is empty"));
     }
     check_order(&steps, nodes).map(|()| steps)
+}
+
+fn past(step: Section<'_>, action: &Action, duration_ns: i64) -> Result<Option<Past>> {
+    let mut bounds = BOUNDS.iter().filter_map(|key| step.get(key));
+    let Some(node) = bounds.next() else { return Ok(None) };
+    if let Some(other) = bounds.next() {
+        return Err(other.invalid(format!("a step has at most one of {}", BOUNDS.join(", "))));
+    }
+    if !matches!(action, Action::Read(_) | Action::Sql(_) | Action::Begin { only_reads: true }) {
+        return Err(
+            node.invalid(format!("`{}` is for a read, or for \"begin read only\"", node.key))
+        );
+    }
+    Ok(Some(match &*node.key {
+        "staleness" => Past::Stale(node.duration(0..=DURATION_MAX)?),
+        "max_staleness" => Past::Bounded(node.duration(0..=DURATION_MAX)?),
+        _ => Past::At(node.moment(duration_ns)?),
+    }))
 }
 
 fn action(node: &Node, has_sql: bool) -> Result<Action> {
@@ -142,6 +176,11 @@ fn check_order(steps: &[Step], nodes: &[Node]) -> Result<()> {
             (Action::Begin { .. }, Some(_)) => return wrong("is already in a transaction"),
             (_, Some(_)) if node.get("name").or(node.get("isolation")).is_some() => {
                 return wrong("is in a transaction; move `name` and `isolation` to its \"begin\"");
+            }
+            (_, Some(_)) if BOUNDS.iter().any(|key| node.get(key).is_some()) => {
+                return wrong(
+                    "is in a transaction; only its \"begin read only\" can choose a time",
+                );
             }
             (Action::Begin { only_reads }, None) => _ = open.insert(*client, (origin, *only_reads)),
             (Action::End { .. }, None) => return wrong("has no transaction; add do = \"begin\""),

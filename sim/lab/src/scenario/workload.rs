@@ -1,7 +1,7 @@
 //! The section `workload`: what the clients do.
 
 use super::document::{Node, Origin, Result, Section, Value};
-use super::{DURATION_MAX, MS, Machine, Network, Role, Step, steps};
+use super::{MS, Machine, Quantity, Role, Scenario, Step, steps};
 use std::ops::RangeInclusive;
 
 pub const KEYS: &[&str] =
@@ -33,11 +33,14 @@ pub enum Mix {
     Named(Named),
     Sql(Vec<Transaction>),
     Steps(Vec<Step>),
+    /// Only the clocks and their daemons run.
+    Idle,
 }
 
 impl Workload {
     pub fn has_snapshot_isolation(&self) -> bool {
         match &self.mix {
+            Mix::Idle => false,
             Mix::Named(_) => self.isolation == Isolation::Snapshot,
             Mix::Sql(all) => all.iter().any(|it| it.isolation == Isolation::Snapshot),
             Mix::Steps(all) => all.iter().any(|it| it.isolation == Isolation::Snapshot),
@@ -122,13 +125,7 @@ pub struct Constant {
     pub is_quoted: bool,
 }
 
-pub fn read(
-    top: Section<'_>,
-    section: Section<'_>,
-    machines: &[Machine],
-    network: &Network,
-    duration_ns: i64,
-) -> Result<Workload> {
+pub fn read(section: Section<'_>, machines: &[Machine], duration_ns: i64) -> Result<Workload> {
     let isolation = section.or("isolation", Isolation::Serializable, Isolation::read)?;
     let clients = machines.iter().filter(|machine| machine.role == Role::Client).count();
     let workload = Workload {
@@ -138,7 +135,7 @@ pub fn read(
         },
         setup: section.get("setup").map(script).transpose()?,
         isolation,
-        pause_ns: section.or("pause", 50 * MS, |it| it.duration(0..=DURATION_MAX))?,
+        pause_ns: section.or("pause", 50 * MS, |it| Ok(Quantity::Pause.read(it)? as i64))?,
         rounds: section.or("rounds", usize::MAX, |it| it.count(ROUNDS_MAX))?,
         rows: section.or("rows", 6, |it| it.integer(2..=ITEMS_MAX as i64))? as usize,
         warm_up: None,
@@ -148,20 +145,49 @@ pub fn read(
             .blame("clients")
             .invalid("the workload causal-reverse needs at least 3 clients"));
     }
-    let shortest_ns = network.delays_ns.iter().flatten().copied().min().unwrap_or(0);
-    let round_ns = workload.pause_ns + (2 * shortest_ns).max(MS);
-    let rounds = clients * workload.rounds.min((duration_ns / round_ns) as usize);
-    if rounds > ROUNDS_MAX && !matches!(workload.mix, Mix::Steps(_)) {
+    Ok(workload)
+}
+
+pub fn is_idle(section: Section<'_>) -> bool {
+    section.get("name").is_some_and(|name| name.is("none"))
+}
+
+impl Scenario {
+    /// The most rounds or steps that all clients together can run.
+    pub fn rounds(&self) -> usize {
+        if let Mix::Steps(steps) = &self.workload.mix {
+            return steps.len();
+        }
+        let least = |quantity, base| {
+            let changes = self.network.changes.iter().filter(|it| it.quantity == quantity);
+            changes.map(|it| it.to as i64).fold(base, i64::min)
+        };
+        let shortest_ns = self.network.delays_ns.iter().flatten().copied().min().unwrap_or(0);
+        let round_ns = least(Quantity::Pause, self.workload.pause_ns)
+            + (2 * least(Quantity::Delay, shortest_ns)).max(MS);
+        let each = usize::try_from(self.duration_ns / round_ns).unwrap_or(usize::MAX);
+        self.all(Role::Client).count().saturating_mul(self.workload.rounds.min(each))
+    }
+}
+
+pub fn check_rounds(top: Section<'_>, section: Section<'_>, rounds: usize) -> Result<()> {
+    if rounds > ROUNDS_MAX {
         let origin = top.get("duration").map_or(section.blame("pause"), |it| &it.origin);
         return Err(origin.invalid(format!(
             "the clients would run up to {rounds} rounds; the limit is {ROUNDS_MAX}\n\
              Hint: shorten `duration`, lengthen `pause`, or set `rounds`"
         )));
     }
-    Ok(workload)
+    Ok(())
 }
 
 fn mix(section: Section<'_>, isolation: Isolation) -> Result<Mix> {
+    if is_idle(section) {
+        return match KEYS[1..].iter().find_map(|key| section.get(key)) {
+            Some(node) => Err(node.invalid(format!("the workload none has no `{}`", node.key))),
+            None => Ok(Mix::Idle),
+        };
+    }
     if section.get("transactions").or(section.get("setup")).is_none() {
         return section
             .or("name", Named::CausalReverse, |it| it.one_of(&Named::ALL))
