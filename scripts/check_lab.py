@@ -11,10 +11,12 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 from typing import Any
+from xml.etree import ElementTree
 
 reports = importlib.import_module("check-reports")
 
@@ -220,6 +222,26 @@ def take_the_lessons(page: Page) -> None:
     assert page.evaluate(OVERLAPS), "the check misses a planted label"
 
 
+def give_a_talk(page: Page) -> None:
+    """Hides the editor, and saves the lesson on lying masters as a picture."""
+    page.press("#lesson", "End", "ArrowUp", "ArrowUp")
+    narrow = page.get(".lanes", "clientWidth")
+    page.click("#talk")
+    assert page.get("#text", "clientWidth") == 0 and page.get(".lanes", "clientWidth") > narrow + 300
+    page.look("talk")
+    with tempfile.TemporaryDirectory() as folder:
+        page.browser.call("Browser.setDownloadBehavior", behavior="allow", downloadPath=folder)
+        page.click("[title='Save the view as SVG']")
+        saved = pathlib.Path(folder, "timeline.svg")
+        while not saved.exists():
+            page.evaluate(FRAME)
+        texts = {text.text for text in ElementTree.parse(saved).iterfind(".//{*}text")}
+        for copy in sys.argv[3:]:
+            shutil.copy(saved, copy)
+    drawn = {text for canvas in (".lanes", ".clocks", ".poll") for text, *_ in page.get(canvas, "labels")}
+    assert "✗ rejected" in drawn and drawn <= texts, f"the picture lacks {drawn - texts}"
+
+
 def edit_the_scenario(page: Page) -> None:
     page.write("duration = '1s'\nclocks.all.epsilon = '15ms'")
     page.settle()
@@ -253,7 +275,7 @@ def measure_zooming(page: Page) -> None:
 
 def main() -> None:
     address = sys.argv[2]
-    uses = [crash_the_leader, use_the_keyboard, take_the_lessons, edit_the_scenario]
+    uses = [crash_the_leader, use_the_keyboard, take_the_lessons, give_a_talk, edit_the_scenario]
     with tempfile.TemporaryDirectory(prefix="check-lab-", ignore_cleanup_errors=True) as profile:
         browser = reports.Browser(sys.argv[1], profile)
         try:

@@ -42,7 +42,8 @@
 //! - `poller`: the production time daemon, stepped on demand.
 //! - `report::scenario`: the findings, charts and pictures of a run.
 //! - [`Question`]: an experiment or a file. [`Sweep`]: one question with many values and seeds.
-//! - [`Search`]: the value of a clock at which anomalies begin.
+//! - [`Search`]: the value of a clock at which anomalies begin. [`Curve`]: one for several values.
+//! - [`Records`]: the transactions, messages and readings of a run, for other programs.
 //! - [`page`]: the page with faults by a click, and its lessons. [`serve`]: its server.
 //!
 //! ## What is absent, on purpose
@@ -61,6 +62,7 @@ mod parameters;
 mod picture;
 mod poller;
 mod question;
+mod records;
 pub mod report;
 mod run;
 mod scenario;
@@ -77,10 +79,11 @@ mod web;
 
 pub use parameters::{Parameter, Setup, SetupError, nearest};
 pub use question::{Choice, Failure, Question};
+pub use records::{Field, Records, Sheet, Sink};
 pub use report::Report;
 pub use scenario::{FILE_BYTES_MAX, TEMPLATE, THREE_CONTINENTS};
 #[cfg(not(target_family = "wasm"))]
-pub use search::Search;
+pub use search::{Curve, Search};
 #[cfg(not(target_family = "wasm"))]
 pub use sweep::{Sweep, SweepResult};
 

@@ -4,7 +4,7 @@ use crate::report;
 use crate::run::{Halt, fleet, play};
 use crate::scenario::{Files, Mix, Scenario, no_files, quantity};
 use crate::study::{Study, study};
-use crate::{Experiment, Progress, Setup};
+use crate::{Experiment, Progress, Records, Setup, Sink, records};
 use std::sync::Arc;
 
 /// The key and the value of a `--set`.
@@ -17,6 +17,8 @@ pub enum Failure {
     Stopped,
     /// The input is wrong. The message names the place.
     Invalid(String),
+    /// A file cannot be written.
+    Unwritten(String),
 }
 
 /// A question that a seed and some choices turn into a report.
@@ -75,6 +77,17 @@ impl Question {
         choices: &[Choice],
         progress: &dyn Progress,
     ) -> Result<Study, Failure> {
+        self.answer_into(seed, choices, progress, None)
+    }
+
+    /// Like [`answer`](Self::answer). A scenario hands its records to `sink`.
+    pub fn answer_into(
+        &self,
+        seed: u64,
+        choices: &[Choice],
+        progress: &dyn Progress,
+        sink: Option<&Sink<'_>>,
+    ) -> Result<Study, Failure> {
         match self {
             Question::Experiment(experiment) => {
                 study(*experiment, &setup(*experiment, seed, choices)?, progress)
@@ -83,19 +96,32 @@ impl Question {
             Question::File { path, text, files } => {
                 let scenario = scenario(path, text, choices, &**files, seed)?;
                 let command = self.command("run", &format!("--seed {seed}"), choices);
-                let study = match scenario.workload.mix {
-                    Mix::Idle => fleet::watch(&scenario, seed, progress)
-                        .map(|fleet| report::fleet::study(&scenario, &fleet, seed, command)),
-                    _ => play(&scenario, seed, progress)
-                        .map(|outcome| report::scenario::study(&scenario, &outcome, seed, command)),
-                };
-                let study = study.map_err(|halt| match halt {
+                let failure = |halt| match halt {
                     Halt::Invalid(error) => Failure::Invalid(format!("{path}, {error}")),
                     Halt::Stopped | Halt::Broken(_) => Failure::Stopped,
-                })?;
+                };
+                let export = |timeline: &_, clocks: [&[_]; 2], history: &[_]| {
+                    sink.map_or(Ok(()), |sink| sink("", Records::new(timeline, clocks, history)))
+                };
+                let study = if matches!(scenario.workload.mix, Mix::Idle) {
+                    let fleet = fleet::watch(&scenario, seed, progress).map_err(failure)?;
+                    export(&fleet.exhibit.timeline, [&fleet.clocks, &fleet.masters], &[])?;
+                    report::fleet::study(&scenario, &fleet, seed, command)
+                } else {
+                    let run = play(&scenario, seed, progress).map_err(failure)?;
+                    export(&run.exhibit.timeline, [&run.clocks, &run.masters], &run.history)?;
+                    report::scenario::study(&scenario, &run, seed, command)
+                };
                 Ok(Study { scenario: self.scenario(), ..study })
             }
         }
+    }
+
+    pub(crate) fn bytes_of_records(&self, choices: &[Choice]) -> Result<u64, Failure> {
+        let Question::File { path, text, files } = self else {
+            return Err(Failure::Invalid("--export needs a scenario file".into()));
+        };
+        scenario(path, text, choices, &**files, 0).map(|scenario| records::bytes(&scenario))
     }
 
     pub(crate) fn scenario(&self) -> Option<String> {

@@ -1,6 +1,10 @@
 //! `meridian lab find`: the smallest error of a clock that gives an anomaly, or the smallest ε that
 //! prevents all. The value grows until the result changes, and then the interval is halved.
 
+mod curve;
+
+pub use curve::Curve;
+
 use crate::experiments::support::sweep::sweep;
 use crate::question::shell_word;
 use crate::report::scenario::blank;
@@ -42,7 +46,7 @@ const DIALS: [Dial; 3] = [
 #[derive(Clone)]
 pub struct Search<'q> {
     question: &'q Question,
-    given: &'q [Choice],
+    given: Vec<Choice>,
     key: String,
     /// The same key of other clocks, for the case that `key` has no threshold.
     others: Vec<String>,
@@ -65,7 +69,7 @@ impl<'q> Search<'q> {
     pub fn new(
         question: &'q Question,
         key: &str,
-        given: &'q [Choice],
+        given: &[Choice],
         seeds: Range<u64>,
     ) -> Result<Search<'q>, Failure> {
         let dial = DIALS.into_iter().find(|dial| key.rsplit('.').next() == Some(dial.name));
@@ -107,7 +111,7 @@ impl<'q> Search<'q> {
         if is_given(&path) || is_given(&key.into()) {
             return Err(Failure::Invalid(format!("{key} is searched, so it cannot be set")));
         }
-        let search = Search { question, given, key: path, others, dial, seeds };
+        let search = Search { question, given: given.into(), key: path, others, dial, seeds };
         question.check(&search.choices(0)).map(|()| search)
     }
 
@@ -116,7 +120,7 @@ impl<'q> Search<'q> {
     }
 
     fn choices(&self, value: i64) -> Vec<Choice> {
-        [self.given, &[(self.key.clone(), self.text(value))]].concat()
+        [&self.given[..], &[(self.key.clone(), self.text(value))]].concat()
     }
 
     fn is_beyond(&self, trial: &Trial) -> bool {
@@ -196,7 +200,7 @@ impl<'q> Search<'q> {
     fn study(&self, trials: &[Trial], progress: &dyn Progress) -> Result<Study, Failure> {
         let Search { key, seeds, dial: Dial { unit, prevents, .. }, .. } = self;
         let words = format!("{} --seeds {}..{}", shell_word(key), seeds.start, seeds.end);
-        let command = self.question.command("find", &words, self.given);
+        let command = self.question.command("find", &words, &self.given);
         let mut study =
             blank("threshold", QUESTION, &format!("The threshold of {key}"), seeds.start, command);
         let effect = if *prevents { "prevents all anomalies" } else { "gives an anomaly" };
@@ -248,6 +252,16 @@ impl<'q> Search<'q> {
 mod tests {
     use super::*;
     use crate::Silent;
+
+    #[test]
+    fn a_curve_has_a_threshold_for_each_value() {
+        let question =
+            Question::text("", "duration = '0.5s'\nworkload = { pause = '1ms', rounds = 10 }");
+        let given = [("epsilon".into(), "3ms,6ms".into())];
+        let study = Curve::new(&question, "offset", &given, 0..1).unwrap().run(&Silent).unwrap();
+        let points = study.charts[0].series[0].points.iter().map(|(x, y)| (*x, y.round()));
+        assert_eq!(Vec::from_iter(points), [(3.0, 6.0), (6.0, 12.0)], "{}", study.summary);
+    }
 
     #[test]
     fn anomalies_begin_at_twice_epsilon() {

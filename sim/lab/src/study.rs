@@ -12,6 +12,8 @@ pub const GROWTH_OF_EPSILON: &str = "Between polls, ε grows by the applied drif
     to a round trip divided by the time it has measured. So ε grows faster with distant masters, \
     and after a start or an outage.";
 
+/// The ratio of the ends of a wide range.
+const WIDE: f64 = 30.0;
 /// The number of unexpected findings that a headline tells.
 const SURPRISES_TOLD: usize = 2;
 
@@ -29,12 +31,30 @@ pub struct Study {
     pub has_worked: bool,
     /// The text of the scenario.
     pub scenario: Option<String>,
-    /// If the charts compare named values, the names of x = 1, 2 and so on.
-    pub categories: Vec<String>,
+    /// The horizontal axis of the charts.
+    pub scale: Scale,
     /// Which defences against wrong clocks were on, in words.
     pub defences: Option<String>,
     /// A report shows so many charts and tables, and folds the others away.
     pub unfolded: usize,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scale {
+    Linear,
+    Logarithmic,
+    /// The names of x = 1, 2 and so on.
+    Named(Vec<String>),
+}
+
+impl Scale {
+    /// A wide range of positive values gets a logarithmic axis.
+    pub(crate) fn of(values: &[f64]) -> Scale {
+        let least = values.iter().copied().fold(f64::MAX, f64::min);
+        let is_wide = least > 0.0 && values.iter().any(|value| *value >= WIDE * least);
+        if is_wide { Scale::Logarithmic } else { Scale::Linear }
+    }
 }
 
 /// What clients have got, whatever was expected.
@@ -111,7 +131,7 @@ impl From<Report> for Study {
             verdicts: Vec::new(),
             has_worked: false,
             scenario: None,
-            categories: Vec::new(),
+            scale: Scale::Linear,
             defences: None,
             unfolded: usize::MAX,
         }

@@ -6,8 +6,8 @@ use crate::report::scenario::{blank, cell};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::report::{csv, verdicts};
 use crate::statistics::deviation;
-use crate::study::Study;
-use crate::{Choice, Failure, Question};
+use crate::study::{Scale, Study};
+use crate::{Choice, Failure, Question, Sink, records};
 use serde_json::{Map, Value, json};
 use std::ops::RangeInclusive;
 
@@ -15,6 +15,14 @@ const RUNS_MAX: u64 = 10_000;
 /// The number of means that a headline lists.
 const MEANS_TOLD: usize = 4;
 const FIGURES_SHOWN: usize = 3;
+/// The keys of clocks, and the figures that only repeat them.
+const ECHOES: [(&str, &[&str]); 4] = [
+    ("epsilon", &["largest ε", "mean ε", "99th percentile of ε", "error beyond the bound"]),
+    ("offset", ERRORS),
+    ("drift", ERRORS),
+    ("by", ERRORS),
+];
+const ERRORS: &[&str] = &["signed error", "error beyond the bound"];
 
 /// The runs that the flags of one command ask for.
 pub struct Sweep<'q> {
@@ -26,6 +34,8 @@ pub struct Sweep<'q> {
     /// Every combination of single values.
     points: Vec<Vec<Choice>>,
     seeds: RangeInclusive<u64>,
+    /// The figure that the user wants first.
+    pub figure: Option<String>,
 }
 
 /// The report of a sweep, and its numbers for other programs.
@@ -44,8 +54,7 @@ struct Swept {
     /// The x of each point.
     positions: Vec<f64>,
     unit: &'static str,
-    /// The values, unless they are numbers.
-    categories: Vec<String>,
+    scale: Scale,
 }
 
 /// One figure at one point, over all seeds that measured it.
@@ -107,7 +116,7 @@ impl Progress for OnlyStop<'_> {
 }
 
 /// Splits a list of values at its commas. A value in TOML's brackets or quotes is no list.
-fn values_of((key, text): &Choice) -> Result<Vec<&str>, Failure> {
+pub(crate) fn values_of((key, text): &Choice) -> Result<Vec<&str>, Failure> {
     if text.starts_with(['[', '{', '"']) {
         return Ok(vec![text]);
     }
@@ -157,7 +166,7 @@ impl<'q> Sweep<'q> {
         }
         points.iter().try_for_each(|point| question.check(point))?;
         let varied = (0..lists.len()).filter(|index| lists[*index].len() > 1).collect();
-        Ok(Sweep { question, given, varied, points, seeds })
+        Ok(Sweep { question, given, varied, points, seeds, figure: None })
     }
 
     /// Whether a choice has several values.
@@ -165,16 +174,31 @@ impl<'q> Sweep<'q> {
         !self.varied.is_empty()
     }
 
+    /// Refuses runs that have no records, or too many.
+    pub fn check_export(&self) -> Result<(), Failure> {
+        let bytes = self.points.iter().map(|point| self.question.bytes_of_records(point));
+        let runs = self.seeds.end() - self.seeds.start() + 1;
+        records::check_size(bytes.sum::<Result<u64, _>>()?.saturating_mul(runs))
+    }
+
     /// Does all runs, on all cores.
-    pub fn run(&self, progress: &dyn Progress) -> Result<SweepResult, Failure> {
-        let runs: Vec<_> = self
-            .points
-            .iter()
-            .flat_map(|point| self.seeds.clone().map(move |seed| (point, seed)))
-            .collect();
+    pub fn run(
+        &self,
+        progress: &dyn Progress,
+        sink: Option<&Sink<'_>>,
+    ) -> Result<SweepResult, Failure> {
+        let points = 0..self.points.len();
+        let runs =
+            Vec::from_iter(points.flat_map(|at| self.seeds.clone().map(move |seed| (at, seed))));
         progress.begin(runs.len() as u64);
-        let studies = sweep(&runs, progress, |(point, seed)| {
-            Ok(self.question.answer(*seed, point, &OnlyStop(progress)).map(Study::abridged))
+        let studies = sweep(&runs, progress, |&(point, seed)| {
+            let named = sink.map(|sink| {
+                move |_: &str, records| sink(&format!("{}-{seed}", point + 1), records)
+            });
+            let sink = named.as_ref().map(|named| named as &Sink<'_>);
+            let study =
+                self.question.answer_into(seed, &self.points[point], &OnlyStop(progress), sink);
+            Ok(study.map(Study::abridged))
         });
         let studies: Vec<Study> =
             studies.map_err(|_| Failure::Stopped)?.into_iter().collect::<Result<_, _>>()?;
@@ -221,7 +245,7 @@ impl<'q> Sweep<'q> {
             blank(first.name, first.question, &format!("A sweep over {over}"), first.seed, command);
         study.scenario = self.question.scenario();
         study.verdicts = verdicts::of_runs(&Vec::from_iter(by_point.iter().copied().flatten()));
-        study.categories = self.axis().map(|axis| axis.categories).unwrap_or_default();
+        study.scale = self.axis().map_or(Scale::Linear, |axis| axis.scale);
         study.parameters =
             first.parameters.iter().filter(|it| !self.keys().contains(&it.name)).cloned().collect();
         for (point, runs) in by_point.iter().enumerate() {
@@ -242,9 +266,14 @@ impl<'q> Sweep<'q> {
         let is_zero = |figure: &&[Estimate<'_>]| {
             figure.iter().flat_map(|it| &it.values).all(|value| *value == 0.0)
         };
-        let (zeros, mut figures): (Vec<_>, Vec<_>) =
-            estimates.chunk_by(|a, b| a.name == b.name).partition(is_zero);
-        figures.sort_by_cached_key(|figure| std::cmp::Reverse(change(figure)));
+        let (zeros, mut figures): (Vec<_>, Vec<_>) = estimates
+            .chunk_by(|a, b| a.name == b.name)
+            .partition(|figure| is_zero(figure) && !self.is_chosen(figure));
+        figures.sort_by_cached_key(|figure| {
+            let leads = (self.is_chosen(figure), figure[0].name == "anomalies");
+            std::cmp::Reverse((leads, !self.is_input(figure), change(figure)))
+        });
+        self.note_choice(&mut study, figures.iter().chain(&zeros));
         study.unfolded = FIGURES_SHOWN;
         let are_alike = by_point.iter().all(|runs| runs[0].defences == first.defences);
         study.defences = if are_alike {
@@ -257,7 +286,12 @@ impl<'q> Sweep<'q> {
             study.tabulate(self.table(figure));
         }
 
-        headline.extend(figures.first().map(|figure| self.means(figure)));
+        headline.extend(
+            figures
+                .first()
+                .filter(|it| self.is_chosen(it) || !self.is_input(it))
+                .map(|it| self.means(it)),
+        );
         if !zeros.is_empty() {
             let names: Vec<&str> = zeros.iter().map(|figure| figure[0].name).collect();
             headline += &format!(" Zero in every run: {}.", names.join(", "));
@@ -268,6 +302,46 @@ impl<'q> Sweep<'q> {
              t. runs.csv has the value of every run.",
         );
         study
+    }
+
+    fn is_chosen(&self, figure: &[Estimate<'_>]) -> bool {
+        self.figure.as_ref().is_some_and(|name| {
+            name.to_lowercase().replace("epsilon", "ε")
+                == figure[0].name.to_lowercase().replace("epsilon", "ε")
+        })
+    }
+
+    /// Adds the chosen figure to the command. If no run has it, that is a finding.
+    fn note_choice<'e>(
+        &self,
+        study: &mut Study,
+        figures: impl Iterator<Item = &'e &'e [Estimate<'e>]> + Clone,
+    ) {
+        let Some(name) = &self.figure else { return };
+        study.command += &format!(" --figure {}", crate::question::shell_word(name));
+        if !figures.clone().any(|figure| self.is_chosen(figure)) {
+            let names = Vec::from_iter(figures.map(|figure| figure[0].name)).join(", ");
+            study.find(format!("the figure “{name}”"), "none", format!("one of {names}"), false);
+        }
+    }
+
+    /// Whether a figure only repeats a swept value.
+    fn is_input(&self, figure: &[Estimate<'_>]) -> bool {
+        self.varied.iter().any(|&choice| {
+            let key = self.given[choice].0.rsplit('.').next();
+            let is_echo = |(own, names): &(&str, &[&str])| {
+                key == Some(own) && names.contains(&figure[0].name)
+            };
+            let is_equal = |it: &Estimate<'_>| {
+                let (key, value) = &self.points[it.point][choice];
+                self.question.number(key, value).is_some_and(|(number, unit)| {
+                    unit == it.unit
+                        && it.values.iter().all(|value| (value.abs() - number.abs()).abs() <= 1e-3)
+                })
+            };
+            ECHOES.iter().any(is_echo)
+                || figure[0].name != "anomalies" && figure.iter().all(is_equal)
+        })
     }
 
     /// A sentence on the means of a figure: all if they are few, and else the lowest and the highest.
@@ -314,9 +388,9 @@ impl<'q> Sweep<'q> {
             let (positions, units): (Vec<f64>, Vec<&str>) = numbers.collect::<Option<_>>()?;
             Some(Swept {
                 choice,
+                scale: Scale::of(&positions),
                 positions,
                 unit: units.into_iter().max()?,
-                categories: Vec::new(),
             })
         });
         with_numbers.or_else(|| {
@@ -330,7 +404,7 @@ impl<'q> Sweep<'q> {
                 choice,
                 positions,
                 unit: "",
-                categories: names.into_iter().map(String::from).collect(),
+                scale: Scale::Named(names.into_iter().map(String::from).collect()),
             })
         })
     }
@@ -338,7 +412,7 @@ impl<'q> Sweep<'q> {
     /// Draws a figure against the swept value, or against the seed if nothing else varies.
     fn chart(&self, figure: &[Estimate<'_>]) -> Chart {
         let y = Axis::new(if figure[0].unit.is_empty() { "number" } else { "" }, figure[0].unit);
-        let Some(Swept { choice: axis, positions, unit, categories }) = self.axis() else {
+        let Some(Swept { choice: axis, positions, unit, scale }) = self.axis() else {
             let points = figure[0]
                 .seeds
                 .iter()
@@ -350,6 +424,7 @@ impl<'q> Sweep<'q> {
                 points.collect(),
             );
         };
+        let is_numeric = !matches!(scale, Scale::Named(_));
         let row = |it: &Estimate<'_>| {
             (self.label(it.point, Some(axis)), positions[it.point], it.interval())
         };
@@ -364,12 +439,12 @@ impl<'q> Sweep<'q> {
             if self.seeds.start() == self.seeds.end() {
                 return chart.series(
                     name,
-                    if categories.is_empty() { Style::Line } else { Style::Points },
+                    if is_numeric { Style::Line } else { Style::Points },
                     line(0),
                 );
             }
             let gap = (f64::NAN, f64::NAN);
-            let ends = if categories.is_empty() {
+            let ends = if is_numeric {
                 [line(1), line(2)].join(&gap)
             } else {
                 line(1).into_iter().zip(line(2)).flat_map(|(low, high)| [low, high, gap]).collect()
@@ -451,77 +526,4 @@ fn estimates<'r>(by_point: &[&'r [Study]]) -> Vec<Estimate<'r>> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Silent;
-
-    fn question() -> Question {
-        Question::text("my file.toml", "duration = '1s'")
-    }
-
-    #[test]
-    fn intervals_follow_students_table() {
-        for (freedom, published) in [(4, 2.776), (6, 2.447), (9, 2.262), (30, 2.042)] {
-            assert!((student(freedom) - published).abs() < 0.002, "{freedom}");
-        }
-        let estimate = |values: &[f64]| Estimate {
-            point: 0,
-            name: "",
-            unit: "",
-            seeds: Vec::new(),
-            values: values.into(),
-        };
-        assert_eq!(
-            estimate(&[1.0, 3.0, 5.0]).interval().map(|end| cell(end, 2)),
-            ["3.00", "0.00", "7.97"]
-        );
-        assert_eq!(estimate(&[4.0]).interval().map(|end| cell(end, 2)), ["4.00", "–", "–"]);
-    }
-
-    #[test]
-    fn a_sweep_holds_the_values_of_its_single_runs() {
-        let question = question();
-        let given =
-            [("ordering".into(), "truetime,plain".into()), ("epsilon".into(), "1ms,8ms".into())];
-        let result = Sweep::new(&question, &given, 3..=5).unwrap().run(&Silent).unwrap();
-        let single = question.answer(4, &[("epsilon".into(), "8ms".into())], &Silent).unwrap();
-        let write = single.figures.iter().find(|it| it.name == "mean latency of write").unwrap();
-        assert!(
-            result.files[1]
-                .1
-                .contains(&format!("\ntruetime,8ms,{},ms,4,{}\n", write.name, write.value))
-        );
-        assert_eq!(result.study.findings.len(), 4);
-        assert_eq!(result.study.charts[0].x, Axis::new("epsilon", "ms"));
-        assert!(
-            result.study.command.starts_with("meridian lab run 'my file.toml' --seeds 3..6 --set")
-        );
-    }
-
-    #[test]
-    fn named_values_are_the_axis() {
-        let given = [("ordering".into(), "truetime,plain".into())];
-        let study = Sweep::new(&question(), &given, 0..=1).unwrap().run(&Silent).unwrap().study;
-        let page = crate::report::html::study_page(&study);
-        assert_eq!(study.charts[0].x.label, "ordering");
-        assert!(page.contains("\nplain\n</text>") && page.contains("duration = &#39;1s&#39;"));
-    }
-
-    #[test]
-    fn a_wrong_sweep_is_refused_before_it_runs() {
-        let cases = [
-            ("1ms,-1ms", 0, "from 0s to 2s"),
-            ("1ms,1ms", 0, "twice"),
-            ("1,000ms", 0, "comma"),
-            ("1ms", u64::MAX, "limit is 10000"),
-        ];
-        for (values, last_seed, words) in cases {
-            let refused =
-                Sweep::new(&question(), &[("epsilon".into(), values.into())], 0..=last_seed).err();
-            assert!(
-                matches!(&refused, Some(Failure::Invalid(text)) if text.contains(words)),
-                "{refused:?}"
-            );
-        }
-    }
-}
+mod tests;

@@ -59,7 +59,7 @@ pub struct Timeline {
     pub moments: Vec<Moment>,
     bars: Vec<Bar>,
     brackets: Vec<Bracket>,
-    messages: Vec<Message>,
+    pub messages: Vec<Message>,
     /// The time that has all its details, unless that is the whole run.
     detailed: Option<[i64; 2]>,
     #[serde(skip)]
@@ -98,6 +98,10 @@ impl Readings {
         let ends = self.0.iter().skip(1).map(|next| next.0).chain([i64::MAX]);
         let gaps = self.0.iter().zip(ends).filter(|((_, interval), _)| interval.is_none());
         gaps.map(|((start, _), end)| *start..end).collect()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (i64, Option<[i64; 2]>)> {
+        self.0.iter().copied()
     }
 
     /// Each time, and how far the clock is ahead from then on.
@@ -187,7 +191,7 @@ pub struct Moment {
 /// Start, end, transaction, lane, kind and group.
 type Bar = (i64, i64, Option<usize>, usize, &'static str, u32);
 /// Start, end, transaction, sender, receiver and label. A lost message ends at its start.
-type Message = (i64, i64, Option<usize>, usize, usize, &'static str);
+pub type Message = (i64, i64, Option<usize>, usize, usize, &'static str);
 
 /// The true time of a reading, its ends, transaction and lane, whether `latest` decides, and what.
 type Bracket = (i64, [i64; 2], Option<usize>, usize, bool, &'static str);
@@ -373,7 +377,6 @@ impl Timeline {
             self.has_intervals && !self.lanes[*lane].clock.lacks_bound(*at)
         });
         self.frame_brackets();
-        self.abridge();
         self
     }
 
@@ -451,6 +454,13 @@ pub fn number(_: &Key, cell: &Cell) -> Option<String> {
 }
 
 impl Exhibit {
+    /// As much of it as a page can hold.
+    pub fn abridged(&self) -> Exhibit {
+        let mut exhibit = self.clone();
+        exhibit.timeline.abridge();
+        exhibit
+    }
+
     /// The recorded part of an experiment's run, which opens at its picture.
     pub fn around(picture: Picture, history: &[Operation], recording: &Recording) -> Exhibit {
         let times = recording.samples.values().flatten().map(|sample| sample.at_ns);
@@ -502,7 +512,7 @@ impl Exhibit {
             timeline.describe(operation, &number, recording);
         }
         timeline.show(&picture, &picture.title, &picture.caption);
-        Exhibit { timeline: timeline.finish(recording), pictures: vec![picture] }
+        Exhibit { timeline: timeline.finish(recording), pictures: vec![picture] }.abridged()
     }
 }
 

@@ -9,9 +9,10 @@ use sha2::{Digest, Sha256};
 
 pub const TIMELINE_STYLE: &str = include_str!("../web/timeline.css");
 
-const TIMELINE: [&str; 9] = [
+const TIMELINE: [&str; 10] = [
     include_str!("../web/dom.js"),
     include_str!("../web/run.js"),
+    include_str!("../web/svg.js"),
     include_str!("../web/pen.js"),
     include_str!("../web/lanes.js"),
     include_str!("../web/clocks.js"),

@@ -26,7 +26,7 @@ const ROWS_MAX = 6;
 /** The least height of a lane, without the rows of its groups. */
 const LANE_MIN = 40;
 /** The height of a master, and of any lane beside the clocks. */
-const LANE_SLIM = 20;
+const LANE_SLIM = 18;
 /** With more intervals in view, only those of chosen transactions and of leases are drawn. */
 const BRACKETS_MAX = 16;
 /** With more messages in view, only those of chosen transactions and of elections are drawn. */

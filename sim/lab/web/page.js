@@ -222,6 +222,10 @@ field("run").onclick = () => {
   if (running) setStatus("cancelled", "");
   else play();
 };
+field("talk").onclick = () => {
+  const isHidden = document.body.classList.toggle("talk");
+  Object.assign(field("talk"), { ariaExpanded: String(!isHidden), textContent: `${isHidden ? "Show" : "Hide"} the editor` });
+};
 field("save").onclick = () => h("a", { download: "scenario.toml", href: `data:application/toml,${encodeURIComponent(field("text").value)}` }).click();
 addEventListener("hashchange", followAddress);
 openLesson("");

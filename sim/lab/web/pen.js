@@ -2,6 +2,8 @@
 /// <reference lib="dom" />
 // Draws on a canvas whose horizontal axis is time, in the colours of the page.
 
+import { Tracing } from "./svg.js";
+
 /** @import { Span } from "./run.js" */
 
 const FONT = 12;
@@ -13,15 +15,22 @@ export class Pen {
   #colours = new Map();
   #current = "";
 
-  /** Clears the canvas. @param {HTMLCanvasElement} canvas @param {Span} view */
-  constructor(canvas, view) {
+  /**
+   * Clears the canvas. With `svg`, it draws there instead, at the same size.
+   * @param {HTMLCanvasElement} canvas @param {Span} view @param {Element} [svg]
+   */
+  constructor(canvas, view, svg) {
     this.width = canvas.clientWidth;
     this.height = canvas.clientHeight;
     this.view = view;
     this.style = getComputedStyle(canvas);
+    this.context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
+    if (svg) {
+      this.context = /** @type {CanvasRenderingContext2D} */ (/** @type {unknown} */ (new Tracing(svg, this.context)));
+      return;
+    }
     const ratio = Math.min(devicePixelRatio, 16_000 / this.height);
     [canvas.width, canvas.height] = [this.width * ratio, this.height * ratio];
-    this.context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
     this.context.scale(ratio, ratio);
     this.context.font = `${FONT}px system-ui, sans-serif`;
     this.context.lineJoin = "round";

@@ -9,12 +9,15 @@ import { drawLatency } from "./latency.js";
 import { Pen } from "./pen.js";
 import { drawPoll, pollAt, pollHeight, pollView } from "./poll.js";
 import { instantText, lengthText, nextEvents, stateText, transactionText } from "./run.js";
+import { svgElement } from "./svg.js";
 import { listenForZoom } from "./zoom.js";
 
 /** @import { Lane, Run, Span } from "./run.js" */
 /** @typedef {{view: Span, cursor: number, chosen: [number, string][]}} Place */
 
 const VIEW_MIN = 100;
+/** The width of the names in a saved picture. */
+const NAMES_WIDTH = 120;
 /** The cursor crosses the view in this time. */
 const CROSSING_MS = 6_000;
 const KEYS = "Space plays, ← → step, + − zoom, Shift ← → move, Home shows all, Esc chooses none";
@@ -84,6 +87,7 @@ export class Timeline {
       button("−", "Zoom out", () => this.zoom(2)),
       button("+", "Zoom in", () => this.zoom(0.5)),
       this.#moments,
+      button("SVG", "Save the view as SVG", () => this.save()),
       this.#hint,
     );
   }
@@ -259,18 +263,51 @@ export class Timeline {
 
   #draw() {
     if (this.lanes.isSlim !== this.#wantsSlimLanes()) this.#fit();
-    const [pen, axis] = [new Pen(this.#canvas, this.view), new Pen(this.#axis, this.view)];
+    const isComplete = this.#paint((canvas, view) => new Pen(canvas, view));
+    const [left, right] = this.view.map((time) => 100 * (time - this.whole[0]) / (this.whole[1] - this.whole[0]));
+    Object.assign(this.#window.style, { left: `${left}%`, width: `${right - left}%` });
+    this.#tell(isComplete);
+  }
+
+  /** Returns whether all messages in view are drawn. @param {(canvas: HTMLCanvasElement, view: Span) => Pen} penOf */
+  #paint(penOf) {
+    const [axis, pen] = [penOf(this.#axis, this.view), penOf(this.#canvas, this.view)];
     const isComplete = this.lanes.draw(pen);
-    drawClocks(new Pen(this.#clocks, this.view), this.run);
+    drawClocks(penOf(this.#clocks, this.view), this.run);
     const poll = pollAt(this.run, this.cursor);
-    if (poll) drawPoll(new Pen(this.#poll, pollView(poll)), this.run, poll);
+    if (poll) drawPoll(penOf(this.#poll, pollView(poll)), this.run, poll);
     if (this.isPlaying) pen.use("page", 0.8).box(this.cursor, Infinity, 0, pen.height);
     pen.use("ink").box(this.cursor, this.cursor, 0, pen.height);
     if (axis.shows(this.cursor, this.cursor)) axis.use("ink").text(`▼ ${instantText(this.cursor)}`, axis.x(this.cursor) - 4, 14);
     for (const { time, label } of axis.ticks()) axis.use("soft").text(label, axis.x(time), 14, axis.width - axis.x(time));
-    const [left, right] = this.view.map((time) => 100 * (time - this.whole[0]) / (this.whole[1] - this.whole[0]));
-    Object.assign(this.#window.style, { left: `${left}%`, width: `${right - left}%` });
-    this.#tell(isComplete);
+    return isComplete;
+  }
+
+  /** Downloads the charts and the lanes as they are in view, with their names and the legend. */
+  save() {
+    const colour = getComputedStyle(this.root).getPropertyValue.bind(getComputedStyle(this.root));
+    const picture = svgElement("svg", { "font-family": "system-ui, sans-serif", "font-size": 12, fill: colour("--ink") });
+    picture.append(svgElement("rect", { width: "100%", height: "100%", fill: colour("--page") }));
+    const names = new Map([[this.#latency, "latency"], [this.#axis, "true time"], [this.#clocks, "clocks: error, ±ε"], [this.#poll, "the poll at ▼"]]);
+    let y = 8;
+    /** @param {HTMLCanvasElement} canvas @param {Span} view */
+    const penOf = (canvas, view) => {
+      const part = svgElement("svg", { x: NAMES_WIDTH, y, width: canvas.clientWidth, height: canvas.clientHeight });
+      const lanes = this.run.lanes.map(({ name, region }, at) => ({ text: `${name} ${region}`, line: this.lanes.places[at].line }));
+      const labels = canvas === this.#canvas ? lanes : [{ text: names.get(canvas) ?? "", line: 10 }];
+      picture.append(...labels.map(({ text, line }) => svgElement("text", { x: 8, y: y + line + 4 }, text)), part);
+      y += canvas.clientHeight + 4;
+      return new Pen(canvas, view, part);
+    };
+    drawLatency(penOf(this.#latency, this.whole), this.run);
+    this.#paint(penOf);
+    Object.entries(KINDS).forEach(([name, kind], at) => {
+      const x = NAMES_WIDTH + 96 * at;
+      picture.append(svgElement("rect", { x, y: y + 4, width: 12, height: 10, fill: colour(`--${kind}`) }), svgElement("text", { x: x + 16, y: y + 13 }, name));
+    });
+    picture.setAttribute("viewBox", `0 0 ${NAMES_WIDTH + Math.max(this.#canvas.clientWidth, 780) + 8} ${y + 24}`);
+    const file = new Blob([new XMLSerializer().serializeToString(picture)], { type: "image/svg+xml" });
+    h("a", { download: "timeline.svg", href: URL.createObjectURL(file) }).click();
   }
 
   /** @param {boolean} isComplete whether all messages in view are drawn */

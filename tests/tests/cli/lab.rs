@@ -84,7 +84,8 @@ fn a_run_says_what_it_found_and_leaves_its_files() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let said = quick(folder.path(), &["--seed", "7"]).ok();
     let inside = folder.path().join("commit-wait");
-    assert_eq!(names(&inside), ["data.csv", "parameters.json", "report.html", "tables.csv"]);
+    let chart = "chart-1-commit-latency-against-epsilon.svg";
+    assert_eq!(names(&inside), [chart, "data.csv", "parameters.json", "report.html", "tables.csv"]);
     for name in names(&inside) {
         assert!(said.contains(&inside.join(&name).display().to_string()), "{name}: {said}");
     }
@@ -275,4 +276,37 @@ fn a_trace_can_be_filtered_to_one_transaction() {
     assert!(part.lines().filter(|line| line.contains("client ->")).all(|line| line.contains(txn)));
     assert_eq!(part.lines().last(), whole.lines().last(), "the hash of the run");
     assert_eq!(trace(&["--txn", "tff.1"]).code, Some(2));
+}
+
+#[test]
+fn exported_records_open_as_tables_and_as_a_history() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = "duration = '1s'\nclocks.n1.offset = '20ms'";
+    fs::write(folder.path().join("s.toml"), scenario).unwrap();
+    let ran = |words: &[&str]| run(meridian().args(words).current_dir(folder.path()));
+    for format in ["csv", "parquet"] {
+        let printed = ran(&["lab", "run", "s.toml", "--json", "--export", format]).ok();
+        let report: serde_json::Value = serde_json::from_str(&printed).unwrap();
+        let anomalies = report["figures"][0]["value"].as_f64().unwrap();
+        let file = |name| format!("'lab-out/s/records/{name}.{format}'");
+        let query = format!(
+            "SELECT COUNT(anomaly), (SELECT MAX(error_us) FROM {}), \
+             (SELECT MIN(received_us - sent_us) >= 100 FROM {}) FROM {}",
+            file("clocks"),
+            file("messages"),
+            file("transactions")
+        );
+        let rows = ran(&["sql", "--temporary", "--format", "csv", "-e", &query]).ok();
+        assert!(
+            anomalies > 0.0 && rows.ends_with(&format!("\n{anomalies},20000,true\n")),
+            "{rows}"
+        );
+    }
+    assert!(!folder.path().join("lab-out/s/records/clocks.csv").exists());
+    let checked = ran(&["check", "history", "lab-out/s/records/history.jsonl"]);
+    assert!(checked.code == Some(1) && checked.stdout.contains("stale read"), "{}", checked.stdout);
+    ran(&["lab", "run", "s.toml", "--export", "csv", "--seeds", "4..5"]).ok();
+    assert!(folder.path().join("lab-out/s/records/1-4/messages.csv").exists());
+    let refused = ran(&["lab", "run", "s.toml", "--export", "csv", "--seeds", "0..9000"]);
+    assert!(refused.code == Some(2) && refused.stderr.contains("`duration`"), "{}", refused.stderr);
 }

@@ -8,7 +8,6 @@
 //! [`tables`] checks that lists are complete, and [`passages`] checks the Rust code blocks.
 //! [`pages`] checks the manual as a whole, and [`laboratory`] its figures and pictures.
 
-mod chart;
 mod laboratory;
 mod pages;
 mod passages;

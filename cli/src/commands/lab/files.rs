@@ -72,11 +72,16 @@ fn read_text(file: &Path, bytes_max: u64) -> Result<String, String> {
 pub fn save(study: &Study, more: &[(&str, String)], folder: &Path) -> io::Result<Vec<PathBuf>> {
     let more: Vec<PathBuf> =
         more.iter().map(|(name, text)| write_file(folder, name, text)).collect::<Result<_, _>>()?;
-    let written = [write_study(study, folder)?, more].concat();
+    let records = Vec::from_iter(
+        Some(folder.join(super::export::FOLDER))
+            .filter(|it| it.read_dir().is_ok_and(|mut all| all.next().is_some())),
+    );
+    let written = [write_study(study, folder)?, more, records].concat();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let is_picture = name.starts_with("picture-") && name.ends_with(".svg");
+        let is_picture = ["picture-", "chart-"].iter().any(|start| name.starts_with(start))
+            && name.ends_with(".svg");
         if (is_picture || name == "tables.csv" || Sweep::FILES.contains(&&*name))
             && !written.contains(&path)
         {

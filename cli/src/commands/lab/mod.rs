@@ -1,6 +1,7 @@
 //! `meridian lab`: runs experiments on clocks, and writes reports.
 
 mod bars;
+mod export;
 mod files;
 mod print;
 
@@ -11,7 +12,7 @@ use meridian_command::interrupt;
 use meridian_lab::report::files::write_index;
 use meridian_lab::study::Study;
 use meridian_lab::{self as lab, Experiment, Report};
-use meridian_lab::{Failure, Question, Search, Sweep, experiments};
+use meridian_lab::{Curve, Failure, Question, Records, Sink, Sweep, experiments};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpListener};
@@ -77,6 +78,8 @@ time is known. It prints measured and expected results, and writes these files t
   tables.csv        the cells of all tables, if there are any
   parameters.json   the seed, the parameters, and the command that repeats the run
   picture-*.svg     a picture of each kind of anomaly
+  chart-*.svg       each chart
+  records/          with --export: transactions, messages, clocks, and history.jsonl
 
 Several values or seeds make a sweep, which uses all cores. It adds sweep.csv and sweep.json, with
 means and 95 % intervals, and runs.csv, with the figures of each run.
@@ -103,6 +106,7 @@ Examples:
   meridian lab find mine.toml                               the offset of one clock
   meridian lab find mine.toml clocks.c2.drift               the drift of a client's clock
   meridian lab find mine.toml epsilon --set drift=2000ppm   the bound that hides this drift
+  meridian lab find mine.toml drift --set poll=1s,5s,30s    a threshold for each interval
 
 The exit code is 1 when there is no threshold, 2 when the input is invalid, and 130 after Ctrl-C.";
 
@@ -128,6 +132,12 @@ pub struct RunArguments {
     /// with commas; may be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_choice)]
     choices: Vec<(String, String)>,
+    /// Put this figure first in the report of a sweep; sweep.csv has the names.
+    #[arg(long, value_name = "NAME")]
+    figure: Option<String>,
+    /// Also write the transactions, messages and clock readings of each run, and its history.
+    #[arg(long, value_name = "FORMAT")]
+    export: Option<export::Format>,
     /// Write the files to DIR/NAME.
     #[arg(long, value_name = "DIR", default_value = "lab-out")]
     out: PathBuf,
@@ -147,7 +157,7 @@ pub struct FindArguments {
     /// Try each value with the seeds from A up to, but not including, B.
     #[arg(long, value_name = "A..B", value_parser = super::sim::parse_seeds, default_value = "0..2")]
     seeds: Range<u64>,
-    /// Set another key of the file; may be repeated.
+    /// Set another key of the file; may be repeated. Several values of one key give a curve.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_choice)]
     choices: Vec<(String, String)>,
     /// Write the files to DIR/NAME-threshold.
@@ -224,6 +234,7 @@ fn exit(failure: Failure) -> Exit {
     match failure {
         Failure::Stopped => Exit::Interrupted("stopped; no report was written".into()),
         Failure::Invalid(message) => Exit::Usage(message),
+        Failure::Unwritten(message) => Exit::Failed(message),
     }
 }
 
@@ -231,12 +242,24 @@ fn one(arguments: &RunArguments) -> Result<(), Exit> {
     let RunArguments { seed, seeds, choices, .. } = arguments;
     let (question, name) = find_question(&arguments.name)?;
     let all_seeds = seeds.as_ref().map_or(*seed..=*seed, |seeds| seeds.start..=seeds.end - 1);
-    let sweep = Sweep::new(&question, choices, all_seeds).map_err(exit)?;
+    let mut sweep = Sweep::new(&question, choices, all_seeds).map_err(exit)?;
+    let is_sweep = sweep.has_lists() || seeds.is_some();
+    if arguments.figure.is_some() && !is_sweep {
+        return Err(Exit::Usage("--figure needs a sweep: several values, or --seeds".into()));
+    }
+    sweep.figure.clone_from(&arguments.figure);
+    arguments.export.map_or(Ok(()), |_| sweep.check_export()).map_err(exit)?;
+    let records = &arguments.out.join(name).join(export::FOLDER);
+    let write = arguments.export.map(|format| {
+        move |run: &str, all: Records| export::write(&records.join(run), format, all)
+    });
+    let sink = write.as_ref().map(|write| write as &Sink<'_>);
     answer(name, &arguments.out, arguments.json, |bar| {
-        if sweep.has_lists() || seeds.is_some() {
-            sweep.run(bar).map(|swept| (swept.study, swept.files, Some(swept.json)))
+        export::clear(records)?;
+        if is_sweep {
+            sweep.run(bar, sink).map(|swept| (swept.study, swept.files, Some(swept.json)))
         } else {
-            question.answer(*seed, choices, bar).map(|study| (study, Vec::new(), None))
+            question.answer_into(*seed, choices, bar, sink).map(|study| (study, Vec::new(), None))
         }
     })
 }
@@ -244,7 +267,7 @@ fn one(arguments: &RunArguments) -> Result<(), Exit> {
 fn threshold(arguments: &FindArguments) -> Result<(), Exit> {
     let FindArguments { file, key, seeds, choices, out, json } = arguments;
     let question = files::read_scenario(file)?;
-    let search = Search::new(&question, key, choices, seeds.clone()).map_err(exit)?;
+    let search = Curve::new(&question, key, choices, seeds.clone()).map_err(exit)?;
     let name = format!("{}-threshold", stem(file));
     answer(&name, out, *json, |bar| Ok((search.run(bar)?, Vec::new(), None)))
 }

@@ -80,7 +80,7 @@ struct Answer<'s> {
 /// Runs a request. Both it and the answer are JSON.
 pub(crate) fn answer(request: &[u8], files: Arc<Files>, progress: &dyn Progress) -> String {
     run(request, files, progress).unwrap_or_else(|failure| match failure {
-        Failure::Invalid(message) => refusal(&message),
+        Failure::Invalid(message) | Failure::Unwritten(message) => refusal(&message),
         Failure::Stopped => refusal("the run was cancelled"),
     })
 }

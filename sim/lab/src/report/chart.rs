@@ -9,11 +9,13 @@ use super::html::{escape, printable};
 use super::marker::{self, Shape};
 use super::palette::{self, AXIS, GRID, INK, MARK};
 use super::{Axis, Chart, Mark, Series, Style, number};
+use crate::study::Scale;
 use plotters::coord::Shift;
 use plotters::coord::ranged1d::Ranged;
 use plotters::coord::types::RangedCoordf64;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
+use std::borrow::Cow;
 use std::error::Error;
 use std::ops::Range;
 
@@ -42,7 +44,7 @@ impl Frame {
     }
 
     /// The width and height in pixels, excluding the mark labels above the plot.
-    fn size(self) -> (u32, u32) {
+    pub fn size(self) -> (u32, u32) {
         match self {
             Frame::Wide => (880, 380),
             Frame::Narrow => (370, 290),
@@ -66,11 +68,31 @@ const LETTER: f64 = 6.8;
 const LINE: u32 = 18;
 
 /// Draws a chart as an SVG element. `label` describes it for screen readers.
-/// `categories` name the values 1, 2 and so on of x.
-pub fn svg(chart: &Chart, frame: Frame, label: &str, categories: &[String]) -> String {
+pub fn svg(chart: &Chart, frame: Frame, label: &str, scale: &Scale) -> String {
+    let (drawing, height) = drawing(chart, frame, scale);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"{}\" role=\"img\" aria-label=\"{}\" \
+         viewBox=\"0 0 {} {height}\">{drawing}</svg>\n",
+        frame.class(),
+        escape(label),
+        frame.size().0 * SCALE,
+    )
+}
+
+/// The shapes of a chart, and their height.
+pub fn drawing(chart: &Chart, frame: Frame, scale: &Scale) -> (String, u32) {
+    let chart = &*on_scale(chart, scale);
     let mut extent = Extent::of(chart);
-    if !categories.is_empty() {
-        (extent.x, extent.categories) = (0.5..categories.len() as f64 + 0.5, categories.into());
+    match scale {
+        Scale::Linear => {}
+        Scale::Named(names) => {
+            extent.x = 0.5..names.len() as f64 + 0.5;
+            extent.ticks = (1..).map(f64::from).zip(names.iter().cloned()).collect();
+        }
+        Scale::Logarithmic => {
+            extent.x = extent.x.start - 0.05..extent.x.end + 0.05;
+            extent.ticks = powers(&extent.x, frame.ticks().0);
+        }
     }
     let label_rows = label_rows(&chart.marks, frame, &extent);
     let (width, mut height) = frame.size();
@@ -80,14 +102,30 @@ pub fn svg(chart: &Chart, frame: Frame, label: &str, categories: &[String]) -> S
     // Drawing into a string can fail only because of a bug.
     draw(chart, frame, &extent, &label_rows, root).expect("drawing into a string");
     let inside = drawn.find('>').map_or("", |end| &drawn[end + 1..]);
-    format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"{}\" role=\"img\" aria-label=\"{}\" \
-         viewBox=\"0 0 {} {}\">{inside}",
-        frame.class(),
-        escape(label),
-        width * SCALE,
-        height * SCALE,
-    )
+    (inside.trim_end().trim_end_matches("</svg>").into(), height * SCALE)
+}
+
+/// A logarithmic chart is drawn as a linear one of the exponents.
+fn on_scale<'c>(chart: &'c Chart, scale: &Scale) -> Cow<'c, Chart> {
+    let mut chart = Cow::Borrowed(chart);
+    if *scale == Scale::Logarithmic {
+        let Chart { series, x, .. } = chart.to_mut();
+        series.iter_mut().flat_map(|it| &mut it.points).for_each(|point| point.0 = point.0.log10());
+        x.label += ", logarithmic";
+    }
+    chart
+}
+
+/// The round numbers in a range of exponents, with their labels.
+fn powers(exponents: &Range<f64>, most: usize) -> Vec<(f64, String)> {
+    let decades = exponents.start.floor() as i32..=exponents.end.ceil() as i32;
+    let has_room = 3.0 * (exponents.end - exponents.start) <= most as f64;
+    let factors: &[f64] = if has_room { &[1.0, 2.0, 5.0] } else { &[1.0] };
+    let ticks = decades.flat_map(|power| {
+        let label = move |value| number(value, power.min(0).unsigned_abs() as usize);
+        factors.iter().map(move |it| it * 10_f64.powi(power)).map(move |it| (it.log10(), label(it)))
+    });
+    ticks.filter(|(exponent, _)| exponents.contains(exponent)).collect()
 }
 
 /// The axis ranges. They are always finite and never empty.
@@ -95,7 +133,8 @@ pub fn svg(chart: &Chart, frame: Frame, label: &str, categories: &[String]) -> S
 struct Extent {
     x: Range<f64>,
     y: Range<f64>,
-    categories: Vec<String>,
+    /// The labels of x, unless it is linear.
+    ticks: Vec<(f64, String)>,
 }
 
 impl Extent {
@@ -112,7 +151,7 @@ impl Extent {
         let high = y.1.max(0.0);
         let room = 0.06 * (high - low);
         let low = if low < 0.0 { low - room } else { low };
-        Extent { x: widened(x.0, x.1), y: widened(low, high + room), categories: Vec::new() }
+        Extent { x: widened(x.0, x.1), y: widened(low, high + room), ticks: Vec::new() }
     }
 }
 
@@ -152,7 +191,7 @@ fn draw(
     let y_number = |value: &f64| number(*value, places);
     context
         .configure_mesh()
-        .x_labels(if extent.categories.is_empty() { columns } else { 0 })
+        .x_labels(if extent.ticks.is_empty() { columns } else { 0 })
         .y_labels(rows)
         .max_light_lines(0)
         .disable_x_mesh()
@@ -172,9 +211,13 @@ fn draw(
     at((MARGIN_LEFT * SCALE) as i32, (LINE * SCALE) as i32, HPos::Left, described(&chart.y))?;
     let middle = (plot.0.start + plot.0.end) / 2;
     at(middle.min(width as i32), (height - 4 * SCALE) as i32, HPos::Center, described(&chart.x))?;
-    for (number, name) in (1..).zip(&extent.categories) {
-        let (x, y) = context.backend_coord(&(f64::from(number), extent.y.start));
-        at(x, y + (LINE * SCALE) as i32, HPos::Center, name.clone())?;
+    for (position, name) in &extent.ticks {
+        let (x, y) = context.backend_coord(&(*position, extent.y.start));
+        root.draw(&PathElement::new(
+            vec![(x, y), (x, y + 4 * SCALE as i32)],
+            AXIS.stroke_width(SCALE),
+        ))?;
+        at(x, y + ((LINE + 3) * SCALE) as i32, HPos::Center, name.clone())?;
     }
     draw_marks(&root, &context, label_rows, extent, &ink)?;
     let shapes = marker::shapes(&chart.series);
@@ -414,7 +457,7 @@ mod tests {
     #[test]
     fn drawings_are_well_formed() {
         for frame in Frame::ALL {
-            let drawn = svg(&chart(), frame, "a \"label\" <b>", &[]);
+            let drawn = svg(&chart(), frame, "a \"label\" <b>", &Scale::Linear);
             check::well_formed(&drawn).unwrap();
             check::no_reference(&drawn).unwrap();
             assert!(drawn.contains("aria-label=\"a &quot;label&quot; &lt;b&gt;\""));
@@ -443,7 +486,7 @@ mod tests {
         ];
         for chart in charts {
             for frame in Frame::ALL {
-                check::well_formed(&svg(&chart, frame, "", &[])).unwrap();
+                check::well_formed(&svg(&chart, frame, "", &Scale::Linear)).unwrap();
             }
         }
     }

@@ -1,11 +1,11 @@
 //! The parts of a scenario's report that are about clocks and time masters.
 
-use super::scenario::cell;
+use super::scenario::{average, cell};
 use super::verdicts::time;
 use super::{Axis, Chart, Style, Table};
 use crate::run::ClockCourse;
 use crate::scenario::{Event, MS, SECOND, Scenario};
-use crate::statistics::highest;
+use crate::statistics::{highest, percentile};
 use crate::study::Study;
 
 /// The number of clocks in a chart, and of events that are marked.
@@ -71,6 +71,13 @@ pub fn add(study: &mut Study, span: &Span, clocks: &[ClockCourse], anomalies: &[
     study.figure("error beyond the bound", "ms", worst.miss_ms);
     let epsilons = clocks.iter().flat_map(|clock| &clock.epsilon);
     study.figure("largest ε", "ms", highest(epsilons.map(|point| point.1)));
+    let looks = clocks.iter().flat_map(|clock| &clock.looks);
+    let epsilons = Vec::from_iter(looks.filter_map(|it| Some(it.1?.epsilon_ns as f64 / MS as f64)));
+    study.figure("mean ε", "ms", average(&epsilons));
+    study.figure("99th percentile of ε", "ms", percentile(&epsilons, 99.0));
+    let errors = clocks.iter().map(ClockCourse::signed_error_ms).filter(|ms| ms.is_finite());
+    let furthest = errors.max_by(|a, b| a.abs().total_cmp(&b.abs()));
+    study.figure("signed error", "ms", furthest.unwrap_or(f64::NAN));
     let losses = clocks.iter().filter(|clock| clock.notes.loss.is_some());
     study.figure("clocks without a bound", "", losses.count() as f64);
     let mut chart = span

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// Writes a report to `folder`, creating the folder if needed. The files are `report.html`,
-/// `data.csv`, `parameters.json` and, if there are tables, `tables.csv`. Returns their paths, with
+/// `data.csv`, `parameters.json`, each chart as SVG and, if there are tables, `tables.csv`. Returns their paths, with
 /// the page first.
 ///
 /// # Errors
@@ -33,6 +33,12 @@ pub fn write_study(study: &Study, folder: &Path) -> io::Result<Vec<PathBuf>> {
         files.push(("tables.csv", csv::cells(report)));
     }
     files.extend(names.iter().zip(pictures).map(|(name, picture)| (&**name, picture.svg())));
+    let charts = Vec::from_iter(
+        report.charts.iter().enumerate().map(|(at, it)| (html::chart_name(at, it), it)),
+    );
+    files.extend(
+        charts.iter().map(|(name, chart)| (&**name, html::chart_file(chart, &study.scale))),
+    );
     // Write the page last, so that all other files exist by the time it appears.
     files.push(("report.html", html::study_page(study)));
     let written: io::Result<Vec<PathBuf>> =
@@ -51,18 +57,18 @@ pub fn write_index(
     failed: &[(&str, String)],
     folder: &Path,
 ) -> io::Result<PathBuf> {
-    write_file(folder, "index.html", &html::index(reports, failed))
+    write_file(folder, "index.html", html::index(reports, failed))
 }
 
 /// Writes one file into `folder`, whole or not at all.
 #[doc(hidden)]
-pub fn write_file(folder: &Path, name: &str, text: &str) -> io::Result<PathBuf> {
+pub fn write_file(folder: &Path, name: &str, bytes: impl AsRef<[u8]>) -> io::Result<PathBuf> {
     let path = folder.join(name);
     let hidden = folder.join(format!(".{name}.part"));
     let whole = || {
         fs::create_dir_all(folder)?;
         let mut file = File::create(&hidden)?;
-        file.write_all(text.as_bytes())?;
+        file.write_all(bytes.as_ref())?;
         fs::rename(&hidden, &path)
     };
     whole().map_err(|error| {
@@ -110,7 +116,14 @@ mod tests {
             let paths = write(&sample(), &inside).unwrap();
             assert_eq!(paths[0], inside.join("report.html"));
             let expected = ["data.csv", "parameters.json", "report.html", "tables.csv"];
-            assert_eq!(names(&inside), expected);
+            let (charts, others): (Vec<_>, Vec<_>) =
+                names(&inside).into_iter().partition(|name| name.starts_with("chart-"));
+            assert_eq!(
+                (charts.len(), others),
+                (sample().charts.len(), expected.map(String::from).into())
+            );
+            html::check::well_formed(&fs::read_to_string(inside.join(&charts[0])).unwrap())
+                .unwrap();
         }
         assert_eq!(fs::read_to_string(inside.join("report.html")).unwrap(), html::page(&sample()));
         let index = write_index(&[&sample()], &[], &folder.0.join("deep")).unwrap();

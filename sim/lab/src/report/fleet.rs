@@ -1,7 +1,7 @@
 //! The report of a scenario without a workload: Figure 6 of the paper, for the user's own fleet.
 
 use super::clocks::{self, Span};
-use super::scenario::{NAME, average, blank, cell};
+use super::scenario::{NAME, blank, cell};
 use super::verdicts::time;
 use super::{Style, Table};
 use crate::run::fleet::Fleet;
@@ -10,6 +10,7 @@ use crate::statistics::{highest, percentile};
 use crate::study::{GROWTH_OF_EPSILON, Grade, Study, Verdict};
 
 const QUESTION: &str = "How large is ε in this fleet, and do its clocks keep their bounds?";
+pub const FIRST_LOSS: &str = "first loss of a bound";
 const PERCENTILES: [f64; 3] = [90.0, 99.0, 99.9];
 /// The chart has a step for about so many polls, and at most so many steps.
 const POLLS_IN_STEP: usize = 2_000;
@@ -21,11 +22,9 @@ pub fn study(scenario: &Scenario, fleet: &Fleet, seed: u64, command: String) -> 
     let after_polls = percentiles(&mut study, scenario, fleet, &span);
     clocks::add(&mut study, &span, &fleet.clocks, &[]);
     clocks::add_masters(&mut study, &span, &fleet.masters);
-    let looks = fleet.clocks.iter().flat_map(|clock| &clock.looks);
-    let epsilons = Vec::from_iter(looks.filter_map(|it| Some(it.1?.epsilon_ns as f64 / MS as f64)));
     let cost = format!(
         "ε has a mean of {} ms, and reaches {} ms.{after_polls}",
-        cell(average(&epsilons), 2),
+        cell(study.value("mean ε").unwrap_or(f64::NAN), 2),
         cell(study.value("largest ε").unwrap_or(f64::NAN), 2)
     );
     study.verdicts = vec![
@@ -41,7 +40,7 @@ pub fn study(scenario: &Scenario, fleet: &Fleet, seed: u64, command: String) -> 
     let with_bound = fleet.clocks.iter().filter(|it| it.unbounded_percent() < 100.0).count();
     let measured = format!("{with_bound} of {}", fleet.clocks.len());
     study.find("clocks that had a bound", measured, "some", with_bound > 0);
-    study.exhibits.push(fleet.exhibit.clone());
+    study.exhibits.push(fleet.exhibit.abridged());
     study.exhibits[0].timeline.caption = headline;
     study.notes.extend(scenario.remarks.iter().cloned());
     study.note("No server runs, only its time daemon. The timeline has the worst clocks.");
@@ -66,7 +65,7 @@ fn lifetime(study: &mut Study, fleet: &Fleet) -> Verdict {
     let (grade, text) = match losses.clone().min_by_key(|(_, (at_ns, _))| *at_ns) {
         None => (Grade::Good, "Each clock had a bound all the time.".into()),
         Some((clock, (at_ns, error))) => {
-            study.figure("first loss of a bound", "s", *at_ns as f64 / SECOND as f64);
+            study.figure(FIRST_LOSS, "s", *at_ns as f64 / SECOND as f64);
             let (lost, all, at) = (losses.count(), fleet.clocks.len(), time(*at_ns));
             let first = format!("The first was {} at {at}: {}.", clock.name, error.reason);
             (Grade::Bad, format!("{lost} of {all} clocks lost their bound. {first}"))

@@ -13,7 +13,7 @@ use super::palette;
 use super::scenario::LATENCY;
 use super::{Chart, Finding, History, Report, Series, Style, Table};
 use crate::picture::Picture;
-use crate::study::{Grade, Study, Verdict};
+use crate::study::{Grade, Scale, Study, Verdict};
 use crate::timeline::Exhibit;
 use crate::web;
 use std::borrow::Cow;
@@ -40,11 +40,14 @@ pub(crate) fn study_page(study: &Study) -> String {
     let (findings, is_sweep) = (findings(report), study.unfolded < usize::MAX);
     body += if is_sweep { "" } else { &findings };
     // The timeline draws the latencies of a scenario.
-    let charts =
-        report.charts.iter().filter(|chart| study.scenario.is_none() || chart.title != LATENCY);
+    let charts = report.charts.iter().enumerate();
+    let charts = charts.filter(|(_, chart)| study.scenario.is_none() || chart.title != LATENCY);
     body += &section(
         "Charts",
-        folded(charts.map(|chart| chart_html(chart, &study.categories)), study.unfolded),
+        folded(
+            charts.map(|(at, chart)| chart_html(chart, &study.scale, Some(&chart_name(at, chart)))),
+            study.unfolded,
+        ),
     );
     body += if is_sweep { &findings } else { "" };
     body += &report.history.as_ref().map(story).unwrap_or_default();
@@ -224,28 +227,75 @@ fn findings_table(findings: &[Finding]) -> String {
     )
 }
 
-/// A chart with its caption and legend.
-#[doc(hidden)]
-pub fn chart_html(chart: &Chart, categories: &[String]) -> String {
+/// A chart with its caption, its legend, and a link to its `file`.
+pub(crate) fn chart_html(chart: &Chart, scale: &Scale, file: Option<&str>) -> String {
     let label = label(chart);
     let drawings: String =
-        Frame::ALL.iter().map(|frame| chart::svg(chart, *frame, &label, categories)).collect();
+        Frame::ALL.iter().map(|frame| chart::svg(chart, *frame, &label, scale)).collect();
     let mut caption = format!("<strong>{}</strong>", escape(&chart.title));
     if !chart.caption.is_empty() {
         caption += &format!(" {}", escape(&chart.caption));
     }
-    let colours = palette::colours(&chart.series).into_iter().map(palette::hex);
-    let looks = colours.zip(marker::shapes(&chart.series));
-    let entry = |(series, (colour, shape)): (&Series, (String, Option<Shape>))| {
-        let swatch = swatch(&colour, series.style, shape);
-        format!("<li>{swatch}{}</li>\n", escape(&series.name))
+    caption.extend(file.map(|file| format!(" <a href=\"{file}\" download=\"\">Save as SVG</a>")));
+    let entry = |(name, swatch): (&str, String)| {
+        format!(
+            "<li><svg xmlns=\"http://www.w3.org/2000/svg\" class=\"swatch\" aria-hidden=\"true\" \
+             viewBox=\"0 0 112 60\">{swatch}</svg>{}</li>\n",
+            escape(name)
+        )
     };
-    let legend: String = chart.series.iter().zip(looks).map(entry).collect();
+    let legend: String = swatches(chart).map(entry).collect();
     let legend =
         if legend.is_empty() { legend } else { format!("<ul class=\"legend\">\n{legend}</ul>\n") };
     format!(
         "<figure>\n<figcaption>{caption}</figcaption>\n{legend}<div class=\"chart\">{drawings}\
          </div>\n</figure>\n"
+    )
+}
+
+fn swatches(chart: &Chart) -> impl Iterator<Item = (&str, String)> {
+    let colours = palette::colours(&chart.series).into_iter().map(palette::hex);
+    let looks = chart.series.iter().zip(colours.zip(marker::shapes(&chart.series)));
+    looks.map(|(series, (colour, shape))| (&*series.name, swatch(&colour, series.style, shape)))
+}
+
+/// The name of the file of a report's chart.
+pub(super) fn chart_name(position: usize, chart: &Chart) -> String {
+    let title = chart.title.replace('ε', "epsilon").to_lowercase();
+    let words = title.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let words = String::from_iter(words.take(6).map(|word| format!("-{word:.20}")));
+    format!("chart-{}{words}.svg", position + 1)
+}
+
+/// A chart with its title and legend, as a file. The white background suits any page.
+pub(super) fn chart_file(chart: &Chart, scale: &Scale) -> String {
+    let width = Frame::Wide.size().0 * SCALE;
+    let text = |x: u32, y: u32, text: &str| {
+        let (ink, text) = (palette::hex(palette::INK), escape(text));
+        format!(
+            "<text x=\"{x}\" y=\"{y}\" font-family=\"sans-serif\" font-size=\"52\" fill=\"{ink}\">{text}</text>"
+        )
+    };
+    let mut head = format!("<g font-weight=\"bold\">{}</g>\n", text(16, 48, &chart.title));
+    let (mut x, mut y) = (16, 90);
+    for (name, swatch) in swatches(chart) {
+        let needed = 200 + 29 * name.chars().count() as u32;
+        if x + needed > width && x > 16 {
+            (x, y) = (16, y + 80);
+        }
+        head +=
+            &format!("<g transform=\"translate({x} {y})\">{swatch}{}</g>\n", text(130, 48, name));
+        x += needed;
+    }
+    let (drawing, height) = chart::drawing(chart, Frame::Wide, scale);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"-40 -40 {} {}\">\n<style>\n{}</style>\n\
+         <rect x=\"-40\" y=\"-40\" width=\"100%\" height=\"100%\" rx=\"40\" fill=\"#fff\"/>\n\
+         {head}<g transform=\"translate(0 {})\">{drawing}</g>\n</svg>\n",
+        width + 80,
+        height + y + 170,
+        palette::dash_rules(SCALE),
+        y + 90,
     )
 }
 
@@ -301,10 +351,7 @@ fn swatch(colour: &str, style: Style, shape: Option<Shape>) -> String {
             format!("<polygon points=\"{}\" fill=\"{colour}\"/>", corners.join(" "))
         }
     };
-    format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"swatch\" aria-hidden=\"true\" \
-         viewBox=\"0 0 112 60\">{line}{mark}</svg>"
-    )
+    line + &mark
 }
 
 fn story(History { title, lines }: &History) -> String {

@@ -97,6 +97,12 @@ pub fn style_rules(scale: u32) -> String {
             let _ = writeln!(rules, "[fill=\"{hex}\"]{{fill:var({name})}}");
         }
     }
+    rules + &dash_rules(scale)
+}
+
+/// The rules that make dashed and dotted lines.
+pub fn dash_rules(scale: u32) -> String {
+    let mut rules = String::new();
     for (light, _) in SERIES {
         let hex = hex(dashed(light));
         let _ =

@@ -70,7 +70,7 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
     schema_changes(&mut study, scenario, outcome);
     groups(&mut study, scenario);
     super::verdicts::add(&mut study, scenario, outcome);
-    study.exhibits.push(outcome.exhibit.clone());
+    study.exhibits.push(outcome.exhibit.abridged());
     study.exhibits[0].timeline.caption = study.summary.clone();
     study.defences = Some(defences(scenario));
     if let Some((story, cycle)) = outcome.stories.first() {

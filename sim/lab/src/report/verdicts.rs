@@ -2,6 +2,7 @@
 //! A verdict says whether a client would be content with it.
 
 use super::Table;
+use super::fleet::FIRST_LOSS;
 use super::scenario::{anomalies, cell, wrong_clock};
 use crate::run::Outcome;
 use crate::scenario::{MS, Role, SECOND, Scenario};
@@ -138,6 +139,10 @@ fn cost(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> String {
                 "ms",
                 percentile(&all, 50.0),
             );
+            for percent in [90.0, 99.0] {
+                let name = format!("{percent}th percentile latency of {}", name.to_lowercase());
+                study.figure(name, "ms", percentile(&all, percent));
+            }
             Some(format!(
                 "{name}: median {} ms, longest {} ms{more}. ",
                 cell(median, 1),
@@ -195,13 +200,18 @@ pub fn time(ns: i64) -> String {
 
 /// The verdicts on several runs: for each topic, that of the worst run.
 pub fn of_runs(runs: &[&Study]) -> Vec<Verdict> {
+    let is_fleet = runs.iter().all(|run| run.value("anomalies").is_none());
     let worst = |(topic, figure): (usize, &str)| {
-        let rank = |run: &Study| (run.verdicts.get(topic).map(|it| it.grade), run.value(figure));
+        let sign = if figure == FIRST_LOSS { -1.0 } else { 1.0 };
+        let rank = |run: &Study| {
+            (run.verdicts.get(topic).map(|it| it.grade), run.value(figure).map(|it| sign * it))
+        };
         let worst =
             runs.iter().reduce(|worst, run| if rank(run) > rank(worst) { run } else { worst })?;
         let verdict = worst.verdicts.get(topic)?;
         let alike = runs.iter().filter(|run| rank(run).0 == Some(verdict.grade)).count();
         let which = match verdict.grade {
+            Grade::Neutral if is_fleet => "In the run with the widest ε.".into(),
             Grade::Neutral => "In the slowest run.".into(),
             Grade::Good => "In every run. One of them:".into(),
             Grade::Doubtful | Grade::Bad => {
@@ -217,7 +227,9 @@ pub fn of_runs(runs: &[&Study]) -> Vec<Verdict> {
     } else {
         "median latency"
     };
-    ["anomalies", "outage", cost].into_iter().enumerate().filter_map(worst).collect()
+    let of_fleet = ["error beyond the bound", FIRST_LOSS, "mean ε"];
+    let figures = if is_fleet { of_fleet } else { ["anomalies", "outage", cost] };
+    figures.into_iter().enumerate().filter_map(worst).collect()
 }
 
 #[cfg(test)]

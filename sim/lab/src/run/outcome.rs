@@ -37,7 +37,6 @@ pub struct Outcome {
     /// The clocks, the worst first.
     pub clocks: Vec<ClockCourse>,
     pub masters: Vec<ClockCourse>,
-    #[cfg_attr(not(test), expect(dead_code))]
     pub history: Vec<Operation>,
     /// For each anomaly, when its transactions began, in seconds.
     pub anomalies: BTreeMap<Anomaly, Vec<f64>>,

@@ -150,7 +150,7 @@ async fn work(
     match tokio::task::spawn_blocking(work).await {
         Ok(Ok(json)) => ([(CONTENT_TYPE, "application/json")], json).into_response(),
         Ok(Err(Failure::Invalid(message))) => (StatusCode::BAD_REQUEST, message).into_response(),
-        Ok(Err(Failure::Stopped)) | Err(_) => {
+        Ok(Err(Failure::Stopped | Failure::Unwritten(_))) | Err(_) => {
             (StatusCode::INTERNAL_SERVER_ERROR, "the simulation failed").into_response()
         }
     }

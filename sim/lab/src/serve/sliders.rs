@@ -26,7 +26,7 @@ fn answer(choices: &[Choice]) -> Result<String, Failure> {
     let evidence = study
         .charts
         .iter()
-        .map(|chart| chart_html(chart, &[]))
+        .map(|chart| chart_html(chart, &study.scale, None))
         .chain(study.tables.iter().map(table_html));
     let answer = json!({
         "summary": study.summary,

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::{chart, documents, read};
+use super::{documents, read};
 use crate::support::{meridian, repository, run};
 
 const START: &str = "<!-- lab: ";
@@ -37,11 +37,10 @@ fn the_reports_are_true_and_the_manual_shows_them() -> Result<()> {
     for path in documents()? {
         compare(&path, &with_tables(&read(&path)?, &reports)?)?;
     }
-    let page = fs::read_to_string(out.join("commit-wait/report.html"))?;
-    compare(
-        "docs/images/latency.svg",
-        &chart::first_chart(&page).context("no chart with a legend")?,
-    )?;
+    let files = reports.iter().filter(|it| it.text("experiment") == "commit-wait");
+    let mut files = files.flat_map(|it| it.list("files")).filter_map(Value::as_str);
+    let chart = files.find(|path| path.contains("/chart-1-")).context("no chart")?;
+    compare("docs/images/latency.svg", &fs::read_to_string(chart)?)?;
     let checked = run(Command::new(repository().join("scripts/check-reports.sh")).arg(&out));
     ensure!(checked.code == Some(0), "{}{}", checked.stdout, checked.stderr);
     Ok(())

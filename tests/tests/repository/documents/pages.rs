@@ -13,7 +13,7 @@ const WORDS_MAX: [(&str, usize); 5] = [
     ("start", 1_960),
     ("use", 7_350),
     ("operate", 15_590),
-    ("reference", 48_900),
+    ("reference", 49_100),
     ("internals", 32_470),
 ];
 
