@@ -39,6 +39,18 @@ fn a_transaction_has_one_time_and_a_session_one_role() {
 }
 
 #[test]
+fn a_first_copy_fixes_the_snapshot_of_repeatable_read() {
+    let emulator = Emulator::start();
+    let (mut wire, mut other) = (emulator.wire(), emulator.wire());
+    wire.rows("CREATE TABLE t (id int PRIMARY KEY)");
+    wire.run("BEGIN ISOLATION LEVEL REPEATABLE READ; COPY t FROM STDIN");
+    wire.ask(&[message("d", b"1\n"), message("c", &[])]);
+    other.rows("INSERT INTO t VALUES (2)");
+    assert_eq!(wire.rows("SELECT id FROM t; COMMIT"), ["1"]);
+    assert_eq!(other.rows("SELECT count(*) FROM t"), ["2"]);
+}
+
+#[test]
 fn a_failed_transaction_describes_no_rows() {
     use crate::wire::{parse, sync};
     let emulator = Emulator::start();

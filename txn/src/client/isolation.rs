@@ -153,6 +153,18 @@ impl ReadWrite {
         self.shared.state.lock().isolated.iter_mut().for_each(|isolated| isolated.snapshot = None);
     }
 
+    /// At REPEATABLE READ, takes the snapshot for a first statement that reads nothing.
+    ///
+    /// # Errors
+    /// `ClockUnavailable`.
+    #[doc(hidden)]
+    pub fn take_snapshot(&self) -> Result<(), Error> {
+        if self.is_eager() && !self.is_read_committed() {
+            self.clone().viewing().view(LockMode::Shared)?;
+        }
+        Ok(())
+    }
+
     /// The snapshot, at REPEATABLE READ.
     pub(super) fn transaction_snapshot(&self) -> Option<Snapshot> {
         let state = self.shared.state.lock();

@@ -124,6 +124,11 @@ impl Connection {
                 if to.unchecked.is_some() {
                     self.write_part(&to, &[], call).await?;
                 }
+                if self.session.in_transaction() {
+                    // Its rows are locked, so the snapshot that later queries keep can be this late.
+                    let take = |txn: Transaction| async move { Ok(txn.txn.take_snapshot()?) };
+                    self.session.change_within(call.timer.clone(), take).await?;
+                }
                 return Ok(count);
             }
         }
