@@ -121,28 +121,17 @@ impl<'r> Judge<'r> {
         };
         let replay = run(&attempt.statements, answers).or_else(|failure| {
             // A failed statement frees its locks, and so does a rollback to a savepoint (G48). An
-            // earlier state may explain their answers.
-            let is_undone = |index: usize| {
-                let is_border = |of: &&Statement| {
-                    matches!(of, Statement::Savepoint | Statement::RollBackToSavepoint)
-                };
-                let next = attempt.statements[index..].iter().find(is_border);
-                matches!(next, Some(Statement::RollBackToSavepoint))
-                    || answers.get(index).is_some_and(Result::is_err)
-            };
-            let (undone, kept): (Vec<_>, Vec<_>) =
-                (0..attempt.statements.len()).partition(|at| is_undone(*at));
-            match undone.last() {
-                Some(last)
-                    if attempt.mode == Mode::RepeatableRead
-                        && self.explain(attempt, *last).is_ok() => {}
-                _ => return Err(failure),
+            // earlier state may explain each of their answers.
+            let count = attempt.statements.len();
+            let mut undone = (0..count).filter(|at| attempt.is_undone(*at, count)).peekable();
+            if attempt.mode != Mode::RepeatableRead
+                || undone.peek().is_none()
+                || undone.any(|at| self.explain_step(attempt, at).is_err())
+            {
+                return Err(failure);
             }
-            let statements = Vec::from_iter(kept.iter().map(|at| attempt.statements[*at].clone()));
-            run(
-                &statements,
-                &Vec::from_iter(kept.iter().filter_map(|at| answers.get(*at).cloned())),
-            )
+            let kept = attempt.leading_to(count);
+            run(&kept.statements, &kept.answers)
         });
         let Replay { newest, deleted, written, .. } =
             replay.map_err(|text| blame("model", "X1", attempt, &text))?;
@@ -200,7 +189,18 @@ impl<'r> Judge<'r> {
         let queries = answered.take_while(|statement| has_snapshot && statement.only_reads());
         let last_error = attempt.answers.iter().rposition(Result::is_err);
         let Some(last) = last_error.max(queries.count().checked_sub(1)) else { return Ok(()) };
-        self.explain(attempt, last)
+        self.explain(attempt, last).or_else(|failure| {
+            let frees_locks = attempt.mode == Mode::RepeatableRead
+                && (0..last).any(|at| attempt.is_undone(at, last));
+            let each = frees_locks && (0..=last).all(|at| self.explain_step(attempt, at).is_ok());
+            if each { Ok(()) } else { Err(failure) }
+        })
+    }
+
+    /// Some state must give the answer of one statement, and of those that were in force then.
+    fn explain_step(&self, attempt: &Attempt, position: usize) -> Result<(), String> {
+        let part = attempt.leading_to(position);
+        self.explain(&part, part.statements.len() - 1)
     }
 
     /// Some state during an attempt must give its answers up to the statement `last`.

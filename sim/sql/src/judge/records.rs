@@ -106,3 +106,22 @@ pub struct Audit {
     /// What the database itself finds wrong. No query can name the indexes of foreign keys.
     pub bad_entry: Option<String>,
 }
+
+impl Attempt {
+    /// Whether a statement has failed, or was rolled back before the one at `until`.
+    pub fn is_undone(&self, position: usize, until: usize) -> bool {
+        let is_border =
+            |it: &&Statement| matches!(it, Statement::Savepoint | Statement::RollBackToSavepoint);
+        let next = self.statements[position..until].iter().find(is_border);
+        matches!(next, Some(Statement::RollBackToSavepoint))
+            || self.answers.get(position).is_some_and(Result::is_err)
+    }
+
+    /// The statements that are in force when the one at `position` runs, and that one if it exists.
+    pub fn leading_to(&self, position: usize) -> Attempt {
+        let kept = (0..position).filter(|at| !self.is_undone(*at, position)).chain([position]);
+        let statements = kept.clone().filter_map(|at| self.statements.get(at).cloned()).collect();
+        let answers = kept.filter_map(|at| self.answers.get(at).cloned()).collect();
+        Attempt { statements, answers, ..self.clone() }
+    }
+}

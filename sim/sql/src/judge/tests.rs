@@ -106,6 +106,30 @@ fn wrong_outcomes_and_answers_are_noticed() {
 }
 
 #[test]
+fn undone_statements_may_each_have_met_another_state() {
+    fn race(run: &mut Records, found: Row) {
+        let other = Key(Table::Orders, 2, 0);
+        let insert = Statement::Insert(vec![(other, FIRST)]);
+        let inserted = Ok(vec![vec![Some(1)]]);
+        let rival = attempt(Mode::Single, insert.clone(), inserted.clone(), Ending::At(220));
+        run.attempts[1].statements = vec![
+            Statement::Savepoint,
+            insert.clone(),
+            Statement::RollBackToSavepoint,
+            insert,
+            Statement::Get(KEY),
+        ];
+        let (nothing, refused) = (Ok(Vec::new()), Err(&[Refusal::Duplicate][..]));
+        run.attempts[1].answers =
+            vec![nothing.clone(), inserted, nothing, refused, Ok(vec![KEY.with(found)])];
+        run.attempts.push(Attempt { logged: vec![220], ..rival });
+        (run.audits, run.batches) = Default::default();
+    }
+    assert_eq!(objector(|run| race(run, FIRST)), None);
+    assert_eq!(objector(|run| race(run, Row { n: None, ..FIRST })), Some("model"));
+}
+
+#[test]
 fn a_past_snapshot_must_read_the_timestamp_that_it_has_asked_for() {
     fn ask(run: &mut Records, at: u64) {
         (run.attempts[2].mode, run.attempts[2].asked) = (Mode::PastSnapshot, Some(at));
