@@ -124,6 +124,11 @@ impl Question {
         scenario(path, text, choices, &**files, 0).map(|scenario| records::bytes(&scenario))
     }
 
+    /// The keys that a choice changes, without their sections.
+    pub(crate) fn keys_behind(&self, key: &str) -> Vec<String> {
+        crate::scenario::keys_behind(&self.scenario().unwrap_or_default(), key)
+    }
+
     pub(crate) fn scenario(&self) -> Option<String> {
         match self {
             Question::Experiment(_) => None,

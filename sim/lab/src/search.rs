@@ -72,7 +72,8 @@ impl<'q> Search<'q> {
         given: &[Choice],
         seeds: Range<u64>,
     ) -> Result<Search<'q>, Failure> {
-        let dial = DIALS.into_iter().find(|dial| key.rsplit('.').next() == Some(dial.name));
+        let keys = question.keys_behind(key);
+        let dial = DIALS.into_iter().find(|dial| keys.iter().all(|key| key == dial.name));
         let dial = dial.ok_or_else(|| Failure::Invalid(format!("cannot search `{key}`; choose offset, drift, epsilon, or a path such as clocks.n2.offset")))?;
         if seeds.end - seeds.start > SEEDS_MAX {
             return Err(Failure::Invalid(format!("a search has at most {SEEDS_MAX} seeds")));

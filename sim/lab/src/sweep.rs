@@ -84,6 +84,9 @@ fn change(figure: &[Estimate<'_>]) -> u8 {
     let error = |values: &[f64]| {
         if values.len() > 1 { deviation(values) / (values.len() as f64).sqrt() } else { 0.0 }
     };
+    if figure[0].name == "signed error" {
+        return 0; // its sign flips with the noise
+    }
     let points: Vec<(f64, f64)> = match figure {
         [only] => only.values.iter().map(|value| (*value, 0.0)).collect(),
         _ => figure.iter().map(|it| (mean(&it.values), error(&it.values))).collect(),
@@ -328,9 +331,9 @@ impl<'q> Sweep<'q> {
     /// Whether a figure only repeats a swept value.
     fn is_input(&self, figure: &[Estimate<'_>]) -> bool {
         self.varied.iter().any(|&choice| {
-            let key = self.given[choice].0.rsplit('.').next();
+            let keys = self.question.keys_behind(&self.given[choice].0);
             let is_echo = |(own, names): &(&str, &[&str])| {
-                key == Some(own) && names.contains(&figure[0].name)
+                keys.iter().any(|key| key == own) && names.contains(&figure[0].name)
             };
             let is_equal = |it: &Estimate<'_>| {
                 let (key, value) = &self.points[it.point][choice];

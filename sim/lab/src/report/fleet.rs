@@ -22,11 +22,16 @@ pub fn study(scenario: &Scenario, fleet: &Fleet, seed: u64, command: String) -> 
     let after_polls = percentiles(&mut study, scenario, fleet, &span);
     clocks::add(&mut study, &span, &fleet.clocks, &[]);
     clocks::add_masters(&mut study, &span, &fleet.masters);
-    let cost = format!(
-        "ε has a mean of {} ms, and reaches {} ms.{after_polls}",
-        cell(study.value("mean ε").unwrap_or(f64::NAN), 2),
-        cell(study.value("largest ε").unwrap_or(f64::NAN), 2)
-    );
+    let cost = match study.value("mean ε").zip(study.value("largest ε")) {
+        None => "No ε could be measured.".into(),
+        Some((mean, most)) => {
+            format!(
+                "ε has a mean of {} ms, and reaches {} ms.{after_polls}",
+                cell(mean, 2),
+                cell(most, 2)
+            )
+        }
+    };
     study.verdicts = vec![
         honesty(fleet),
         lifetime(&mut study, fleet),
@@ -61,7 +66,8 @@ fn honesty(fleet: &Fleet) -> Verdict {
 }
 
 fn lifetime(study: &mut Study, fleet: &Fleet) -> Verdict {
-    let losses = fleet.clocks.iter().filter_map(|clock| Some((clock, clock.notes.loss.as_ref()?)));
+    let losses =
+        fleet.clocks.iter().filter_map(|clock| Some((clock, clock.notes.first_loss.as_ref()?)));
     let (grade, text) = match losses.clone().min_by_key(|(_, (at_ns, _))| *at_ns) {
         None => (Grade::Good, "Each clock had a bound all the time.".into()),
         Some((clock, (at_ns, error))) => {

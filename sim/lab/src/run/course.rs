@@ -21,6 +21,8 @@ pub struct Notes {
     pub readings: Readings,
     /// When it first had no bound, and why. An eviction replaces another reason.
     pub loss: Option<(i64, ClockError)>,
+    /// The same, whatever followed.
+    pub first_loss: Option<(i64, ClockError)>,
     /// The readings with the largest error, and with the largest ε.
     peaks: [Look; 2],
     /// An even sample of the polls, and those with other verdicts than the one before.
@@ -49,6 +51,7 @@ impl Notes {
             })
         {
             self.loss = Some((at_ns, error.clone()));
+            self.first_loss.get_or_insert((at_ns, error.clone()));
         }
     }
 
@@ -110,7 +113,7 @@ impl ClockCourse {
             let look = |at_ns| (at_ns, super::clock::claim_of_master(scenario, index, at_ns));
             let regular = (0..=super::SAMPLES).map(|step| end_ns * step / super::SAMPLES);
             let mut times = scenario.turning_points();
-            times.extend(regular.clone());
+            times.extend(regular.clone().chain(scenario.peaks(index)));
             let mut notes = Notes::default();
             let no_time = super::clock::no_signal();
             for (at_ns, claim) in times.range(0..=end_ns).copied().map(look) {

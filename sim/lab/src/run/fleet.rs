@@ -33,13 +33,15 @@ pub fn watch(scenario: &Scenario, seed: u64, progress: &dyn Progress) -> Result<
     let schedule = Arc::new(Schedule::new(scenario, Arc::new(AtomicU64::new(ZERO_NS))));
     schedule.zero_ns.get_or_init(|| ZERO_NS);
     let regular = Vec::from_iter((0..=SAMPLES).map(|step| scenario.duration_ns * step / SAMPLES));
-    let mut times = scenario.turning_points();
-    times.extend(&regular);
+    let mut common = scenario.turning_points();
+    common.extend(&regular);
     let (mut clocks, mut polls) = (Vec::new(), Vec::new());
     for (index, _) in scenario.all(Role::Server) {
         schedule.absolute_ns.store(ZERO_NS, Relaxed);
         let rng = stream(seed, FIRST_CLOCK_STREAM + index as u64);
         let (mut clock, mut looks) = (PhysicalClock::new(schedule.clone(), index, rng), Vec::new());
+        let mut times = common.clone();
+        times.extend(scenario.peaks(index));
         for &at_ns in times.range(..=scenario.duration_ns) {
             if progress.stopped() {
                 return Err(Halt::Stopped);

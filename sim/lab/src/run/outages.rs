@@ -6,7 +6,7 @@
 
 use super::Run;
 use super::journal::{Entry, Failed, Journal};
-use crate::scenario::{MS, Mix, Ordering, Role};
+use crate::scenario::{MS, Mix, Ordering, Quantity, Role};
 use sim::internal::{Activity, Party};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -89,7 +89,8 @@ impl Run<'_> {
         });
         let oracle = (scenario.ordering == Ordering::Oracle).then_some(scenario.oracle_region);
         let regions = machines.map(|machine| machine.region).chain(oracle).collect();
-        2 * scenario.network.longest_among(&regions) + scenario.sync_ns
+        2 * scenario.network.longest_among(&regions)
+            + scenario.network.most(Quantity::Sync, scenario.sync_ns as f64) as i64
     }
 
     /// The times in which a transaction waited for the database.

@@ -93,3 +93,33 @@ fn congestion_makes_the_tail_of_a_fleet() {
     let tail = &study.charts[0].series[1].points;
     assert!(tail[2].1 < 0.6 && tail[8].1 > 1.0 && study.holds(), "{tail:?}");
 }
+
+#[test]
+fn a_bounded_read_needs_no_leader() {
+    let outcome = outcome(
+        "cluster.leaders = ['n1']\nevents = [{ at = '1s', crash = ['n1', 'n2'] }]
+         workload.script = [{ client = 'c1', write.x = 1 }, { client = 'c3', at = '2s', read = 'x', max_staleness = '10s' }]",
+    );
+    assert_eq!(outcome.journal.steps[&1].1, "x = 1");
+}
+
+#[test]
+fn a_period_does_not_hide_between_the_regular_looks() {
+    let fleet = "duration = '500s'\nworkload.name = 'none'\n";
+    let waving =
+        study(&format!("{fleet}clocks.all.wave = {{ amplitude = '31416ppm', period = '1s' }}"));
+    assert_eq!(waving.value("error beyond the bound").map(f64::round), Some(6.0));
+    let atomic = "clocks = { all.poll = '30s', m1 = { kind = 'atomic', sync_every = '1s', drift = '20000ppm' } }";
+    let summary = study(&format!("{fleet}{atomic}")).report.summary;
+    assert!(summary.contains("1 of 3 time masters missed true time, by up to 20.0"), "{summary}");
+}
+
+#[test]
+fn a_changed_value_counts_like_a_fixed_one() {
+    for change in ["change = 'delay', to = '20ms'", "change = 'epsilon', to = '1.5s', over = '1s'"]
+    {
+        let study =
+            study(&format!("workload.name = 'mixed'\nevents = [{{ at = '0s', {change} }}]"));
+        assert_eq!(study.value("outage"), Some(0.0), "{change}");
+    }
+}

@@ -212,6 +212,9 @@ impl Reader<'_> {
         if scenario.ordering == Ordering::Plain && scenario.has_planted_fault {
             self.snapshot = self.session.client.snapshot(TimestampBound::Strong)?;
         }
+        if rows.is_empty() {
+            return Ok(()); // a read of no rows would fix an open bound at the present
+        }
         let values = self.snapshot.get_many(rows).await?;
         if self.operation.kind == Kind::Stale {
             self.at = self.snapshot.timestamp(); // the first read fixes an open bound

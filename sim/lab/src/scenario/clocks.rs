@@ -154,6 +154,20 @@ impl ClockSettings {
         self.drifted_ns(at_ns) + steps - (leap * SECOND as f64) as i64
     }
 
+    /// The largest fixed ε in the whole run.
+    pub(super) fn widest_epsilon_ns(&self) -> Option<i64> {
+        let changes = self.changes.iter().filter(|it| it.quantity == Quantity::Epsilon);
+        Some(changes.map(|it| it.to as i64).fold(self.epsilon_ns?, i64::max))
+    }
+
+    /// The first two times and the last at which a wave has moved the clock furthest.
+    pub(super) fn crests(&self, duration_ns: i64) -> impl Iterator<Item = i64> {
+        self.wave.into_iter().flat_map(move |(_, period_ns)| {
+            let last_ns = duration_ns - (duration_ns - period_ns / 2).rem_euclid(period_ns);
+            [period_ns / 2, period_ns * 3 / 2, last_ns]
+        })
+    }
+
     /// When the clock jumps, or begins or ends to stand still.
     pub(super) fn turning_points(&self) -> impl Iterator<Item = i64> {
         let spans = self.pauses.iter().map(|pause| &pause.during).chain(&self.leap_second);

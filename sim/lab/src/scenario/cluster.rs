@@ -2,7 +2,7 @@
 
 use super::document::{Node, Result, Section, Value};
 use super::values::duration_text;
-use super::{ClockSettings, MS, Network, SECOND, quantity};
+use super::{ClockSettings, MS, Network, Quantity, SECOND, quantity};
 use std::fmt;
 
 pub const KEYS: &[&str] = &["servers", "leaders", "masters", "replicas", "oracle", "lease", "sync"];
@@ -185,7 +185,8 @@ pub fn groups(section: Section<'_>, network: &Network, machines: &[Machine]) -> 
 }
 
 pub fn renewal_ns(network: &Network, machines: &[Machine], sync_ns: i64) -> i64 {
-    let epsilon_ns = machines.iter().filter_map(|machine| machine.clock.epsilon_ns).max();
+    let epsilon_ns = machines.iter().filter_map(|machine| machine.clock.widest_epsilon_ns()).max();
+    let sync_ns = network.most(Quantity::Sync, sync_ns as f64) as i64;
     (2 * network.longest_ns() + sync_ns + 2 * epsilon_ns.unwrap_or(0)) / MS * MS + MS
 }
 

@@ -18,11 +18,25 @@ impl Scenario {
                 .then_some((error_ns, epsilon_ns));
         }
         let synchronised_ns = self.last_synchronisation(clock.sync_every_ns, at_ns.max(0));
+        let corrected_ns = if synchronised_ns > 0 { clock.gained_ns(synchronised_ns) } else { 0 };
         let grown = clock.growth.sum(at_ns.max(0)) - clock.growth.sum(synchronised_ns);
-        Some((
-            error_ns - clock.drifted_ns(synchronised_ns),
-            epsilon_ns + (grown / 1e6).ceil() as i64,
-        ))
+        Some((error_ns - corrected_ns, epsilon_ns + (grown / 1e6).ceil() as i64))
+    }
+
+    /// The times between regular looks at which a machine's error or ε may be largest.
+    pub fn peaks(&self, machine: usize) -> Vec<i64> {
+        let clock = &self.machines[machine].clock;
+        let mut peaks = Vec::from_iter(clock.crests(self.duration_ns));
+        if clock.is_atomic {
+            // Between two turning points, the first and the last interval are the extremes.
+            let every_ns = clock.sync_every_ns;
+            let points = self.turning_points().into_iter().chain([0, self.duration_ns]);
+            let ends =
+                points.flat_map(|at_ns| [0, 1, 2].map(|more| (at_ns / every_ns + more) * every_ns));
+            peaks.extend(ends.map(|at_ns| at_ns - 1_000));
+        }
+        peaks.retain(|at_ns| (0..=self.duration_ns).contains(at_ns));
+        peaks
     }
 
     fn signal_lost_since(&self, master: usize, at_ns: i64) -> Option<i64> {

@@ -54,6 +54,8 @@ pub fn no_files(_: &str) -> std::result::Result<String, String> {
 }
 
 const DURATION_MAX: i64 = 7 * 24 * HOUR;
+/// Beyond an hour, the seconds of a workload times the square of its servers: two days of three.
+const IDLE_MAX: i64 = 48 * 3_600 * 9;
 const HOUR: i64 = 3_600 * SECOND;
 /// The most answers of time masters in a run that is longer than an hour, or has no workload.
 const ANSWERS_MAX: i64 = 30_000_000;
@@ -139,12 +141,13 @@ impl Scenario {
     /// Like [`read`](Self::read), for a scenario that may name other files, or draw values.
     pub fn read_with(text: &str, choices: &[Choice], files: &Files, seed: u64) -> Result<Scenario> {
         let mut document = Node::parse(text)?;
+        variables::check(&document, &short_keys())?;
         for (key, value) in choices {
             for path in paths_of(key, &document)? {
                 document.set(&path, key, value)?;
             }
         }
-        variables::substitute(&mut document, &short_keys())?;
+        variables::substitute(&mut document)?;
         let top = document.section(KEYS)?;
         let scenario = Scenario::of(top, (files, seed))?;
         scenario.check_size(top).map(|()| scenario)
@@ -187,6 +190,13 @@ impl Scenario {
         let events = setting.read(top)?;
         events.iter().for_each(|event| event.move_clocks(&mut machines));
         network.changes = events::distribute_changes(&events, &mut machines);
+        remarks.extend(network.changes.iter().filter_map(|change| {
+            Some(format!(
+                "“{}” has no effect, because {}.",
+                change.label,
+                network.idle_because(change)?
+            ))
+        }));
         let sync_ns = cluster.or("sync", MS / 10, |it| Ok(Quantity::Sync.read(it)? as i64))?;
         Ok(Scenario {
             title: top.or("title", "A scenario", Node::name)?.into(),
@@ -222,6 +232,17 @@ impl Scenario {
                 "the masters would answer {answers} polls; the limit is {ANSWERS_MAX}\n\
                  Hint: shorten `duration`, or lengthen `poll`"
             )));
+        }
+        let servers = self.all(Role::Server).count() as i64;
+        let idle = self.duration_ns / SECOND * servers * servers;
+        if self.duration_ns > HOUR
+            && idle > IDLE_MAX
+            && !matches!(self.workload.mix, Mix::Idle | Mix::Steps(_))
+        {
+            return Err(top.blame("duration").invalid(
+                "these servers would need too many events for this `duration`\n\
+                 Hint: shorten it, take fewer servers, or choose the workload none",
+            ));
         }
         Ok(())
     }
@@ -292,8 +313,11 @@ fn without_servers(
     }
     let cluster = top.section("cluster", cluster::KEYS)?;
     let of_cluster = ["leaders", "replicas", "oracle", "lease", "sync"].map(|key| cluster.get(key));
-    let unused =
-        ["commit_wait", "compare_clocks"].map(|key| top.get(key)).into_iter().chain(of_cluster);
+    let unused = ["commit_wait", "compare_clocks"]
+        .map(|key| top.get(key))
+        .into_iter()
+        .chain(of_cluster)
+        .chain([top.section("network", network::KEYS)?.get("loss")]);
     let remark = |Node { key, origin, .. }: &Node| {
         format!("`{key}` ({origin}) has no effect without a workload.")
     };
@@ -304,6 +328,14 @@ fn without_servers(
 fn short_keys() -> Vec<&'static str> {
     [&KEYS[..6], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS, clocks::MASTER_KEYS]
         .concat()
+}
+
+/// The keys that `--set key=…` reaches in the end, without their sections.
+pub fn keys_behind(text: &str, key: &str) -> Vec<String> {
+    let last = key.rsplit('.').next().unwrap_or(key);
+    let users =
+        Node::parse(text).map(|document| variables::users(&document, last)).unwrap_or_default();
+    if users.is_empty() { vec![last.into()] } else { users }
 }
 
 /// The paths that a key of `--set` would change.

@@ -90,7 +90,7 @@ impl Network {
         value_at(base, at_ns, self.changes.iter().filter(applies))
     }
 
-    /// The longest delay that a message usually has, before any change.
+    /// The longest delay that a message usually has, at any time of the run.
     pub fn longest_ns(&self) -> i64 {
         self.longest_among(&(0..self.regions.len()).collect())
     }
@@ -99,7 +99,26 @@ impl Network {
     pub fn longest_among(&self, regions: &BTreeSet<usize>) -> i64 {
         let from = |from: &usize| regions.iter().map(|to| self.delays_ns[*from][*to]).max();
         let longest = regions.iter().filter_map(from).max().unwrap_or(0);
-        (longest as f64 * (1.0 + self.jitter) + QUEUES * self.queue_ns) as i64
+        let fixed_ns = self.most(Quantity::Delay, longest as f64);
+        let queue_ns = self.most(Quantity::Queue, self.queue_ns);
+        (fixed_ns * (1.0 + self.most(Quantity::Jitter, self.jitter)) + QUEUES * queue_ns) as i64
+    }
+
+    /// The largest value that a quantity gets anywhere.
+    pub fn most(&self, quantity: Quantity, base: f64) -> f64 {
+        let changes = self.changes.iter().filter(|it| it.quantity == quantity);
+        changes.map(|it| it.to).fold(base, f64::max)
+    }
+
+    /// Why a change has no effect, if it has none.
+    pub(super) fn idle_because(&self, change: &Change) -> Option<&'static str> {
+        match (change.quantity, &change.place) {
+            (_, Place::BetweenRegions) if self.regions.len() == 1 => Some("there is one region"),
+            (Quantity::Congested, _) if self.most(Quantity::Queue, self.queue_ns) == 0.0 => {
+                Some("there is no `queue`")
+            }
+            _ => None,
+        }
     }
 
     pub(super) fn region(&self, node: &Node) -> Result<usize> {

@@ -183,4 +183,5 @@ fn one_value_sets_several_keys() {
     let text = "values.skew = '1ms'\nclocks = { n1.offset = '$skew', n2.offset = '-$skew' }";
     let machines = read(text, &[("skew", "-3ms")]).unwrap().machines;
     assert_eq!([0, 1].map(|at| machines[at].clock.offset_ns(0) / MS), [-3, 3]);
+    assert!(read(text, &[("offset", "2ms")]).is_ok() && keys_behind(text, "skew") == ["offset"; 2]);
 }

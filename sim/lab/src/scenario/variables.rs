@@ -1,44 +1,61 @@
 //! The section `values`: names for values that several keys share, as `"$name"` or `"-$name"`.
 
 use super::document::{Node, Result, Value};
-use std::collections::BTreeSet;
 
-/// Puts the values in the place of their names. `taken` are the short keys of `--set`.
-pub fn substitute(document: &mut Node, taken: &[&str]) -> Result<()> {
-    let Some(section) = document.get("values").cloned() else { return Ok(()) };
-    let mut unused = BTreeSet::new();
-    for node in section.entries()? {
-        node.text()?;
+/// Whether a text negates a value, and its name.
+fn reference(text: &str) -> Option<(bool, &str)> {
+    let (sign @ ("" | "-"), name) = text.split_once('$')? else { return None };
+    Some((sign == "-", name))
+}
+
+/// The keys that have the value with this name.
+pub fn users(node: &Node, name: &str) -> Vec<String> {
+    match &node.value {
+        Value::List(parts) | Value::Table(parts) => {
+            parts.iter().flat_map(|it| users(it, name)).collect()
+        }
+        Value::Text(text) | Value::Bare(text) => {
+            Vec::from_iter(reference(text).filter(|it| it.1 == name).map(|_| node.key.clone()))
+        }
+    }
+}
+
+/// Checks the names in a file. `taken` are the short keys of `--set`.
+pub fn check(document: &Node, taken: &[&str]) -> Result<()> {
+    for node in document.get("values").map_or(Ok(&[][..]), Node::entries)? {
         if taken.contains(&&*node.key) {
             return Err(
                 node.invalid(format!("`{}` is a key; give the value another name", node.key))
             );
         }
-        unused.insert(node.key.clone());
+        if users(document, &node.key).is_empty() {
+            return Err(node.invalid(format!("no key has the value \"${}\"", node.key)));
+        }
     }
-    replace(document, &section, &mut unused);
-    match unused.first().and_then(|name| section.get(name)) {
-        Some(node) => Err(node.invalid(format!("no key has the value \"${}\"", node.key))),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
-fn replace(node: &mut Node, values: &Node, unused: &mut BTreeSet<String>) {
+/// Puts the values in the place of their names.
+pub fn substitute(document: &mut Node) -> Result<()> {
+    let Some(values) = document.get("values").cloned() else { return Ok(()) };
+    values.entries()?.iter().try_for_each(|node| node.text().map(drop))?;
+    replace(document, &values);
+    Ok(())
+}
+
+fn replace(node: &mut Node, values: &Node) {
     match &mut node.value {
         Value::List(parts) | Value::Table(parts) => {
-            let others =
-                parts.iter_mut().filter(|part| !node.key.is_empty() || part.key != "values");
-            others.for_each(|part| replace(part, values, unused));
+            parts.iter_mut().for_each(|it| replace(it, values))
         }
         Value::Text(text) | Value::Bare(text) => {
-            let Some((sign @ ("" | "-"), name)) = text.split_once('$') else { return };
+            let Some((is_negated, name)) = reference(text) else { return };
             let Some(found) = values.get(name) else { return };
-            unused.remove(name);
-            node.value = match (sign, found.text().unwrap_or_default().trim()) {
-                ("", _) => found.value.clone(),
-                (_, text) => {
-                    Value::Bare(text.strip_prefix('-').map_or(format!("-{text}"), String::from))
-                }
+            let text = found.text().unwrap_or_default().trim().trim_start_matches('+');
+            node.value = match text.strip_prefix(['-', '−']) {
+                _ if !is_negated => found.value.clone(),
+                Some(positive) => Value::Bare(positive.into()),
+                None => Value::Bare(format!("-{text}")),
             };
             node.origin = found.origin.clone();
         }

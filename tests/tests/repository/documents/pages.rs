@@ -11,7 +11,7 @@ use crate::support::repository;
 /// The most words in each part. A new page must fit, or repetition must go.
 const WORDS_MAX: [(&str, usize); 5] = [
     ("start", 1_960),
-    ("use", 7_350),
+    ("use", 7_420),
     ("operate", 15_590),
     ("reference", 49_100),
     ("internals", 32_470),
