@@ -11,6 +11,7 @@
 mod laboratory;
 mod pages;
 mod passages;
+mod questions;
 mod tables;
 mod unstable;
 
