@@ -155,7 +155,7 @@ impl Shell {
     /// Prints the rows of a statement whose first cells match a pattern.
     async fn list_matching(&self, sql: &str, pattern: &str) -> Result<(), ShellError> {
         let failed = |error| ShellError::statement(&error, sql);
-        let result = self.database.session().execute(sql).await.map_err(failed)?;
+        let result = self.session.successor().execute(sql).await.map_err(failed)?;
         let columns = result.columns.clone();
         let mut rows = result.collect().await.map_err(failed)?;
         rows.retain(|row| describe::matches(unquoted(pattern), &row[0].to_string()));

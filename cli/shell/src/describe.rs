@@ -117,6 +117,7 @@ pub async fn table(
 /// # Errors
 /// No table matches, or the schema cannot be read.
 pub async fn schema(database: &Arc<Database>, pattern: &str) -> Result<Vec<String>, Error> {
+    let database = &if pattern.is_empty() { database.stored() } else { database.clone() };
     let reads = database.read_only(TimestampBound::Strong).await?;
     let dump = database.dump(&reads).await?;
     if pattern.is_empty() {

@@ -191,6 +191,9 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Schema(SchemaCommand::CreateTableAs(_)) => {
             return Err(needs_session("CREATE TABLE … AS"));
         }
+        Ast::Schema(SchemaCommand::Creation(_)) => {
+            return Err(needs_session("CREATE TABLE with TEMP or OR REPLACE"));
+        }
         Ast::ExplainChange { .. } => return Err(needs_session("EXPLAIN of a change")),
         Ast::Query(query) => Statement::Query(query),
         Ast::Explain { analyze, query } => Statement::Explain { analyze, query },

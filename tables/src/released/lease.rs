@@ -316,7 +316,9 @@ impl SnapshotSchema {
         snapshot: Snapshot,
         role: Option<&str>,
     ) -> Result<SnapshotSchema, SqlError> {
-        live::lease::SnapshotSchema::choose(schema.live().clone(), snapshot, role).await.release()
+        live::lease::SnapshotSchema::choose(schema.live().clone(), snapshot, role, None)
+            .await
+            .release()
     }
 
     /// Returns the schema at the read timestamp. While that timestamp is open, returns the expected

@@ -77,7 +77,7 @@ impl ReadWrite {
     /// cannot make the assumption; the caller must then read the keys.
     fn assume_absent(&self, keys: &[Key]) -> Option<Vec<Option<Value>>> {
         let inner = &self.shared.inner;
-        if keys.is_empty() || !self.shared.state.lock().assumes {
+        if keys.is_empty() || !self.shared.state.lock().assumes || self.private().is_some() {
             return None;
         }
         let groups: BTreeSet<GroupId> =

@@ -102,6 +102,14 @@ impl State {
         self.written_bytes -= bytes(&before);
     }
 
+    /// Makes the commit leave out the writes in a range.
+    pub fn discard(&mut self, range: KeyRange) {
+        let writes = self.writes.range(range.start.clone()..range.end.clone());
+        let keys = Vec::from_iter(writes.map(|(key, _)| key.clone()));
+        keys.iter().for_each(|key| self.replace(key, None));
+        self.discarded = Some(range);
+    }
+
     /// Counts a write, and gives it its position. The caller adds it to `writes` and `undo`.
     fn admit(&mut self, key: &Key, write: &mut Buffered) {
         self.touch(key);

@@ -16,6 +16,7 @@
 use super::options::micros;
 use super::part::Part;
 use super::phase::{Phase, ended};
+use super::private::{Pending, Seen};
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
@@ -145,7 +146,10 @@ impl ReadWrite {
     /// - `FailedPrecondition` if the transaction had already ended or the universe's level does not
     ///   allow stamps. This call wrote nothing.
     pub async fn commit(&self) -> Result<Receipt, Error> {
-        let answer = self.settle().await;
+        let answer = match self.private().filter(|_| !self.has_ended()) {
+            Some(seen) => Box::pin(self.settle_with(seen)).await,
+            None => self.settle().await,
+        };
         if let Err(error @ Error::Aborted { .. }) = &answer {
             self.shared.state.lock().abort = Some(error.clone());
         }
@@ -199,6 +203,15 @@ impl ReadWrite {
             phase.advance(Phase::Committed(timestamp));
         }
         Ok(())
+    }
+
+    /// The private rows change only after a commit that is known to have succeeded.
+    async fn settle_with(&self, seen: &Seen) -> Result<Receipt, Error> {
+        let pending = self.take_private(seen).await.inspect_err(|_| {
+            self.release();
+            self.note_settled();
+        })?;
+        self.settle().await.inspect(|_| pending.into_iter().for_each(Pending::apply))
     }
 
     /// Takes the attempt from `Executing` to its outcome.

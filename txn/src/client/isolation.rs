@@ -215,7 +215,8 @@ impl ReadWrite {
     /// At READ COMMITTED, the snapshot that this handle shows, unless the attempt has writes to add.
     #[doc(hidden)]
     pub fn unwritten_snapshot(&self) -> Option<Snapshot> {
-        let is_plain = self.is_read_committed() && self.visible_writes() == 0;
+        let is_plain =
+            self.is_read_committed() && self.visible_writes() == 0 && self.private().is_none();
         self.statement.clone().filter(|_| is_plain && self.shared.state.lock().portions.is_empty())
     }
 

@@ -92,7 +92,10 @@ impl ReadWrite {
                     });
                     match own.map(|own| &own.value).or_else(cached) {
                         Some(value) => found[index] = value.clone(),
-                        None => missing.push((index, key)),
+                        None => match self.private().and_then(|private| private.get(key)) {
+                            Some(value) => found[index] = value,
+                            None => missing.push((index, key)),
+                        },
                     }
                 }
                 state.optimistic.is_some() && matches!(view, View::Snapshot(_))

@@ -101,6 +101,9 @@ impl ReadWrite {
     /// Returns `Aborted` if the whole transaction must be retried.
     #[doc(hidden)]
     pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
+        if self.private().is_some_and(|private| private.has(&range.start)) {
+            return Ok(());
+        }
         if let View::Snapshot(_) = self.view(mode)? {
             return Box::pin(self.note_read(&[], std::slice::from_ref(range))).await;
         }
@@ -221,6 +224,9 @@ struct Locking<'t> {
 
 impl Source for Locking<'_> {
     async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
+        if let Some(page) = self.txn.private().and_then(|private| private.select(&what)) {
+            return self.txn.open_state().map(|_| Some(page));
+        }
         if let View::Snapshot(snapshot) | View::Unchanged(snapshot) = self.txn.view(self.mode)? {
             let unlocked = match what {
                 Selection::Ranges(read) => {

@@ -51,6 +51,7 @@ mod pins;
 mod placement;
 mod placements;
 mod portions;
+mod private;
 mod raise;
 mod ranges;
 mod read_only;
@@ -79,14 +80,14 @@ pub use read_write::ReadWrite;
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
 #[doc(hidden)]
-pub use trips::Trips;
-#[doc(hidden)]
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 #[doc(hidden)]
 pub use {notes::TakenNotes, observed::Observed, observed::Observer};
 #[doc(hidden)]
 pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
+#[doc(hidden)]
+pub use {private::PrivateRows, trips::Trips};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};

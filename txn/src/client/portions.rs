@@ -36,14 +36,6 @@ impl ReadWrite {
         Ok(())
     }
 
-    /// Makes the commit leave out the writes in a range. Call it after the last write.
-    #[doc(hidden)]
-    pub fn discard(&self, range: KeyRange) {
-        let mut state = self.shared.state.lock();
-        state.writes.retain(|key, _| !range.contains(key));
-        state.discarded = Some(range);
-    }
-
     pub(super) fn is_large(&self, state: &State) -> bool {
         let sizes = self.sizes();
         if !state.spilled.may_be_large || !sizes.is_large(state.writes.len(), state.written_bytes) {

@@ -21,6 +21,7 @@
 use super::batch::{Batches, KEYS_MAX, Values, counted};
 use super::followers::Followers;
 use super::options::{Limits, TransactionOptions};
+use super::private::Seen;
 use super::ranges::{Plan, Source};
 use super::{Direction, Inner, SessionToken, Trips};
 use crate::direct::Sought;
@@ -87,6 +88,7 @@ struct Shared {
     direction: OnceLock<Box<Direction>>,
     trips: OnceLock<Arc<Trips>>,
     followers: OnceLock<Box<Followers>>,
+    private: OnceLock<Box<Seen>>,
 }
 
 /// For each group, the keys to read there and the index of each key in the caller's list.
@@ -117,6 +119,7 @@ impl Snapshot {
             direction: OnceLock::new(),
             trips: OnceLock::new(),
             followers: OnceLock::new(),
+            private: OnceLock::new(),
         };
         Ok(Snapshot { shared: Arc::new(shared), gathers: true })
     }
@@ -193,9 +196,14 @@ impl Snapshot {
         shared.inner.follow(shared.limits, || self.get_where_known(keys)).await
     }
 
+    pub(super) fn private_slot(&self) -> &OnceLock<Box<Seen>> {
+        &self.shared.private
+    }
+
     fn try_read(&self, what: Sought<'_>) -> Option<Found> {
-        let Shared { inner, limits, direction, trips, .. } = &*self.shared;
+        let Shared { inner, limits, direction, trips, private, .. } = &*self.shared;
         if direction.get().is_some()
+            || private.get().is_some()
             || trips.get().is_some()
             || limits.deadline.is_some() && limits.is_over(inner.clock.now().ok()?)
         {
@@ -217,8 +225,12 @@ impl Snapshot {
         keys: &'a [Key],
     ) -> BoxFuture<'a, Result<Vec<Option<Value>>, Error>> {
         Box::pin(async move {
-            let by_group = self.shared.inner.split_keys(keys.iter().enumerate());
-            let mut found = vec![None; keys.len()];
+            let (mut found, private) = (vec![None; keys.len()], self.shared.private.get());
+            let stored = keys.iter().enumerate().filter(|(index, key)| {
+                let own = private.and_then(|private| private.get(key));
+                own.map(|value| found[*index] = value).is_none()
+            });
+            let by_group = self.shared.inner.split_keys(stored);
             let parts = match self.fixed() {
                 Some(at) => self.read_keys(at, &by_group).await?,
                 None => self.read_first(&by_group).await?,
@@ -483,6 +495,9 @@ impl Snapshot {
 
 impl Source for Snapshot {
     async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
+        if let Some(page) = self.shared.private.get().and_then(|private| private.select(&what)) {
+            return Ok(Some(page));
+        }
         let found = match self.fixed() {
             Some(at) => {
                 let served = self.shared.call(group, ReadAt::Exactly(at), what).await?;

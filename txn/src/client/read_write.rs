@@ -69,6 +69,7 @@ pub(super) struct Shared {
     /// The batches that are still open to reads, keyed by group and claim.
     pub(super) batches: Batches<(GroupId, Claim)>,
     pub(super) trips: OnceLock<Arc<super::Trips>>,
+    pub(super) private: OnceLock<Box<super::private::Seen>>,
 }
 
 #[derive(Default)]
@@ -189,6 +190,7 @@ impl ReadWrite {
             state,
             batches,
             trips: OnceLock::new(),
+            private: OnceLock::new(),
         };
         let attempt = ReadWrite::of(Arc::new(shared));
         observer.inspect(|observer| (observer.begun)(&attempt));

@@ -16,6 +16,7 @@ mod mutations;
 mod nanos;
 mod rows;
 pub mod servers;
+mod temporary;
 mod transactions;
 
 use client::{Cluster, ConnectOptions, Database, Universe};
@@ -90,6 +91,8 @@ suite! {
     rows::structs_can_be_generic_and_name_the_crate,
     rows::serde_reads_bytes_as_a_vector,
     rows::a_document_that_is_too_deep_is_refused,
+    temporary::a_temporary_table_follows_a_stored_one,
+    temporary::only_its_session_has_a_temporary_table,
     transactions::a_transaction_commits_all_or_nothing,
     transactions::every_bound_sees_whole_transactions,
     transactions::conflicting_transactions_run_again,

@@ -229,7 +229,9 @@ impl Binder<'_> {
             let relation = relation.map_err(Error::without_position)?;
             return Ok(self.source_of(relation, Some(alias)));
         }
+        let means_stored = self.means_stored(short);
         if let Some(object) = catalog.objects.find(name)
+            && (means_stored || !catalog.find(name).is_some_and(|table| table.is_temporary()))
             && let Some(view) = object.view()
             && (index.is_none() || self.environment.postgres.is_some())
         {
@@ -250,7 +252,9 @@ impl Binder<'_> {
             .iter()
             .any(|end| name.ends_with(end));
         let table = catalog
-            .table(name)
+            .hidden(name)
+            .filter(|_| means_stored)
+            .map_or_else(|| catalog.table(name), Ok)
             .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {
@@ -271,6 +275,13 @@ impl Binder<'_> {
         self.note_scan(&scan);
         self.note_place(table.id(), path, given);
         Ok(Source { rel: Rel::Scan(scan), names })
+    }
+
+    /// Whether a name means a stored table, also if a temporary one has its name (G51).
+    pub(crate) fn means_stored(&self, written: &str) -> bool {
+        let is_public =
+            written.split_once('.').is_some_and(|(schema, _)| schema == postgres::PUBLIC);
+        self.environment.catalog.is_draft() && (is_public || !self.expanded.is_empty())
     }
 
     /// The id of a table's vector index. It has no entries, so a scan that forces it reads the table.

@@ -15,6 +15,7 @@ pub mod texts;
 mod views;
 
 pub use functions::{functions, returns_rows};
+pub use parse::{PUBLIC, TEMPORARY};
 pub use views::{catalog_view, catalog_views};
 
 use tables::catalog::clauses::NamedSequence;
@@ -26,8 +27,6 @@ use tables::{Error, Result};
 pub const CATALOG: &str = "pg_catalog";
 /// Stands for the schema of the rows that the steps of a statement leave.
 pub const STEPS: &str = "WITH";
-/// The name of the schema that has none in the catalog.
-pub const PUBLIC: &str = "public";
 
 /// What a statement in this dialect is bound against, besides its catalog.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,8 +88,29 @@ fn meanings(written: &str, path: &[String]) -> Vec<String> {
     }
 }
 
+/// A name for the table that means no other one, whatever the search path.
+pub fn exact_name(table: &tables::catalog::Table) -> String {
+    if table.is_temporary() && !table.name().contains('.') {
+        return format!("{TEMPORARY}.{}", table.name());
+    }
+    texts::with_schema(table.name())
+}
+
 /// The full name of the table, index, view or sequence that a name means, if there is one.
 pub fn find(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
+    if catalog.is_draft() {
+        let (schema, name) = written.split_once('.').unwrap_or((TEMPORARY, written));
+        match catalog.find(name).filter(|table| table.is_temporary() && table.name() == name) {
+            Some(_) if schema == TEMPORARY => return Some(name.to_owned()),
+            Some(_) if schema == PUBLIC && catalog.hidden(name).is_some() => return None,
+            _ => {}
+        }
+    }
+    find_stored(catalog, written, path)
+}
+
+/// Like [`find`], but a temporary table does not come first.
+pub(crate) fn find_stored(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
     meanings(written, path).into_iter().find(|name| {
         let table = catalog.find(name).map(|table| {
             let synonym = table.definition().synonyms.iter().find(|own| *own == name);
@@ -126,7 +146,12 @@ fn object<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Object> {
 /// # Errors
 /// `UnknownTable`.
 pub fn relation(catalog: &Catalog, written: &str, path: &[String]) -> Result<String> {
-    find(catalog, written, path).ok_or_else(|| Error::unknown_table(written))
+    find(catalog, written, path).ok_or_else(|| match find_stored(catalog, written, path) {
+        Some(name) => Error::unsupported(format!(
+            "only a query can use \"{written}\" while the temporary table \"{name}\" hides it"
+        )),
+        None => Error::unknown_table(written),
+    })
 }
 
 /// The sequence that a name means, also that of a `serial` or identity column.

@@ -121,6 +121,7 @@ pub enum SessionCommand {
 #[derive(Clone)]
 pub enum SchemaCommand {
     CreateTableAs(CreateTableAs),
+    Creation(Creation),
     DropTable { name: Name, if_exists: bool },
     Change(Change),
     ShowJobs,
@@ -137,6 +138,16 @@ pub struct CreateTableAs {
 }
 
 /// A statement that begins or ends a batch of schema changes.
+/// `CREATE TABLE` with `TEMP` or `OR REPLACE`.
+#[derive(Clone)]
+pub struct Creation {
+    pub name: String,
+    /// The statement without these words.
+    pub plain: Box<Ast>,
+    pub is_temporary: bool,
+    pub replaces: bool,
+}
+
 #[derive(Clone)]
 pub enum BatchCommand {
     Start,

@@ -17,6 +17,6 @@ pub mod walk;
 
 pub(crate) use ast::with_nanos;
 pub use ast::{
-    Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
+    Ast, BatchCommand, Clauses, CreateTableAs, Creation, DatabaseCommand, Dml, PlacementCommand,
     SchemaCommand, SessionCommand, Show,
 };

@@ -2,6 +2,7 @@
 
 use super::databases::Databases;
 use super::session::Session;
+use super::temporary::Temporary;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
 use crate::parser::{Ast, Dml, InsertSource, dml::is_default};
 use crate::query::engine::Engine;
@@ -65,6 +66,8 @@ pub struct Database {
     pub(crate) role: Option<Arc<str>>,
     /// The user for whom a server runs the statements.
     pub(crate) user: Option<Arc<Account>>,
+    /// The temporary tables of the session that the handle belongs to.
+    pub(crate) temporary: Option<Arc<Temporary>>,
 }
 
 impl Database {
@@ -119,15 +122,20 @@ impl Database {
     /// Returns a handle to this database whose sessions and transactions run with `role`, or
     /// without a role if it is `None`.
     pub(super) fn with_role(&self, role: Option<&str>) -> Arc<Database> {
-        Arc::new(Database {
+        Arc::new(Database { role: role.map(Arc::from), ..self.copy() })
+    }
+
+    pub(super) fn copy(&self) -> Database {
+        Database {
             client: self.client.clone(),
             engine: self.engine.clone(),
             schema: self.schema.clone(),
             named: self.named.clone(),
             databases: self.databases.clone(),
-            role: role.map(Arc::from),
+            role: self.role.clone(),
             user: self.user.clone(),
-        })
+            temporary: self.temporary.clone(),
+        }
     }
 
     /// Whether `self` and `other` are handles to the same database, possibly with different roles.
@@ -142,7 +150,7 @@ impl Database {
 
     /// Starts a session.
     pub fn session(self: &Arc<Self>) -> Session {
-        Session::new(self.clone())
+        Session::new(self.stored())
     }
 
     /// Like [`session`](Self::session), for a borrowed database.
@@ -229,7 +237,8 @@ impl Database {
 
     /// Returns the current schema, or the last known one if it cannot be read.
     pub async fn catalog(&self) -> Arc<Catalog> {
-        self.schema.newest().await
+        let stored = self.schema.newest().await;
+        self.shown(stored.clone()).unwrap_or(stored)
     }
 
     /// Like [`apply`](Self::apply), but an error has its code and its subject.
@@ -286,7 +295,9 @@ impl Database {
             let snapshot = self.client.snapshot_with(bound, &options)?;
             let schema = self.schema.clone();
             let role = self.role.as_deref();
-            let schema = SnapshotSchema::choose(schema, snapshot.clone(), role).await?;
+            self.temporary.iter().for_each(|temporary| snapshot.use_private(&temporary.rows));
+            let temporary = self.temporary_tables();
+            let schema = SnapshotSchema::choose(schema, snapshot.clone(), role, temporary).await?;
             let engine = self.engine.clone();
             let request_tag = None;
             Ok(ReadOnlyTransaction { snapshot, schema, engine, request_tag })
@@ -295,7 +306,7 @@ impl Database {
 
     /// Samples all tables (O20).
     pub(crate) async fn analyze(&self) -> Result<()> {
-        let tables = self.catalog().await.tables().cloned().collect();
+        let tables = self.schema.newest().await.tables().cloned().collect();
         self.engine.activity.samples.analyze(&self.schema, tables).await
     }
 
@@ -370,7 +381,11 @@ impl Database {
 
     /// Returns the current schema, along with the role's privileges if a role is set.
     pub(crate) async fn enter(&self) -> Result<SchemaPin> {
-        self.schema.enter().await?.for_role(self.role.as_ref())
+        self.schema
+            .enter()
+            .await?
+            .for_role(self.role.as_ref())?
+            .with_temporary(self.temporary_tables())
     }
 
     /// Wraps a transaction-layer attempt in a [`Transaction`], and lists it in `SPANNER_SYS`.
@@ -385,7 +400,9 @@ impl Database {
         if !engine.is_strict(pins.begun.catalog()) {
             written.allow_large(&txn, engine.ambient.is_simulated());
         }
+        self.temporary.iter().for_each(|temporary| txn.use_private(&temporary.rows));
         Transaction {
+            temporary: self.temporary.clone(),
             draft: None,
             deferred: (pins.begun.catalog().dialect == tables::catalog::Dialect::Postgres)
                 .then(Arc::default),

@@ -128,7 +128,8 @@ impl Databases {
         let engine = self.engine.get()?;
         engine.activity.open(&schema, &named.name);
         let databases = self.clone();
-        Ok(Arc::new(Database { client, engine, schema, named, databases, role: None, user: None }))
+        let (role, user, temporary) = Default::default();
+        Ok(Arc::new(Database { client, engine, schema, named, databases, role, user, temporary }))
     }
 
     /// Creates a database with the schema that `statements` define, in one transaction.

@@ -96,6 +96,7 @@ impl Ddl {
             Ast::Database(command) => {
                 matches!(command, DatabaseCommand::SetSwitch { .. } | DatabaseCommand::Tune { .. })
             }
+            Ast::Schema(SchemaCommand::Creation(creation)) => !creation.is_temporary,
             ast => {
                 matches!(ast, Ast::Schema(SchemaCommand::Analyze | SchemaCommand::CreateTableAs(_)))
             }

@@ -28,6 +28,7 @@ mod run;
 pub mod session;
 pub(crate) mod show;
 mod strict;
+mod temporary;
 mod text;
 pub mod transaction;
 pub(crate) mod users;

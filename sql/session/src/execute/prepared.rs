@@ -147,6 +147,7 @@ impl Database {
     ) -> BoxFuture<'a, BTreeMap<String, Option<Type>>> {
         Box::pin(async move {
             let leased = self.schema.enter().await.map(|leased| leased.catalog().clone()).ok();
+            let leased = leased.filter(|_| self.temporary_tables().is_none());
             if let Some(types) =
                 leased.as_ref().and_then(|of| parsed.programs.inferred(of, declared))
             {
@@ -160,7 +161,7 @@ impl Database {
                 return types;
             }
             // The leased catalog may lack a table that another client has just created.
-            parameters::infer(parsed, &self.schema.newest().await, declared).0
+            parameters::infer(parsed, &self.catalog().await, declared).0
         })
     }
 
@@ -172,7 +173,7 @@ impl Database {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<Vec<Field>>> {
         Box::pin(async move {
-            let catalog = self.schema.newest().await;
+            let catalog = self.catalog().await;
             let catalog = match &self.role {
                 Some(role) => catalog.with_rights(self.schema.rights(role).await?),
                 None => catalog,

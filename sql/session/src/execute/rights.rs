@@ -29,15 +29,8 @@ impl Database {
     #[doc(hidden)]
     pub fn as_user<'a>(&'a self, user: &'a Arc<Account>) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            Ok(Arc::new(Database {
-                client: self.client.clone(),
-                engine: self.engine.clone(),
-                schema: self.schema.clone(),
-                named: self.named.clone(),
-                databases: self.databases.clone(),
-                role: self.roles_of(user).await?.map(Arc::from),
-                user: Some(user.clone()),
-            }))
+            let role = self.roles_of(user).await?.map(Arc::from);
+            Ok(Arc::new(Database { role, user: Some(user.clone()), ..self.copy() }))
         })
     }
 

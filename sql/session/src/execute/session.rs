@@ -24,6 +24,7 @@ mod progress;
 mod savepoints;
 mod schema;
 mod settings;
+mod temporary;
 pub(crate) mod timeout;
 mod universe;
 
@@ -258,7 +259,7 @@ impl Session {
 
     /// Undoes `SET ROLE`. `database` is what [`database`](Self::database) returned before it.
     pub(crate) fn restore_role(&mut self, database: Arc<Database>) {
-        self.database = database;
+        self.database = database.with_temporary(self.database.temporary.clone());
     }
 
     /// Notices an abort, and refuses a statement that the user or the role may not run.
@@ -293,9 +294,6 @@ impl Session {
                 Box::pin(self.database.analyze()).await?;
                 Ok(ResultSet::done(Command::Analyze))
             }
-            Ast::Schema(SchemaCommand::CreateTableAs(statement)) => {
-                Box::pin(self.create_table_as(statement, &[], true, parsed, params)).await
-            }
             Ast::Partitioned(change) => {
                 Box::pin(self.partitioned(&parsed.part(change), params)).await
             }
@@ -304,7 +302,7 @@ impl Session {
             {
                 Box::pin(self.truncate(parsed, params)).await
             }
-            Ast::Schema(_) => Box::pin(self.change_schema(parsed)).await,
+            Ast::Schema(_) => Box::pin(self.define_outside(parsed, params)).await,
             Ast::Postgres(command) => {
                 Box::pin(self.postgres_command(command, parsed, params)).await
             }

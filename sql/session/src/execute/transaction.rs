@@ -64,6 +64,7 @@ pub struct Transaction {
     pub(super) aborted: Aborted,
     /// The transaction's own schema, once it has DDL. Only a session gives it one.
     pub(super) draft: Option<Arc<Draft>>,
+    pub(super) temporary: Option<Arc<super::temporary::Temporary>>,
     /// The foreign keys that it has broken for now. GoogleSQL defers none.
     pub(super) deferred: Option<Arc<Deferred>>,
     /// See [`verify_reads_of_changes`](Self::verify_reads_of_changes).

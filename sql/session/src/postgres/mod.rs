@@ -278,13 +278,15 @@ impl Connection {
     }
 
     async fn report(&mut self, error: &Error, client: &mut dyn Client) {
+        let database = self.session.database();
+        let stored = database.schema.last();
         let mut report = Report::of_statement(
             error,
             &self
                 .session
                 .draft()
                 .or(self.last_draft.take())
-                .unwrap_or_else(|| self.session.database().schema.last()),
+                .unwrap_or_else(|| database.shown(stored.clone()).unwrap_or(stored)),
             &self.source.0,
             self.source.1,
         );

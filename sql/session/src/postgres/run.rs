@@ -444,12 +444,8 @@ impl Connection {
     ) -> Result<Outcome> {
         let parsed = &*statement.parsed;
         match command {
-            Command::DiscardTemporary if self.session.draft().is_some() => {
-                return Err(Error::unsupported(
-                    "DISCARD TEMP after DDL in a transaction is not supported",
-                ));
-            }
-            Command::Nothing | Command::DiscardTemporary => {}
+            Command::DiscardTemporary => self.session.discard_temporary()?,
+            Command::Nothing => {}
             Command::DiscardSequences => self.state.forget_numbers(),
             Command::Set { name, value, is_local } => {
                 drop(self.state.set(name, value.as_deref(), *is_local)?)
@@ -475,6 +471,7 @@ impl Connection {
                 self.session.session_command(&crate::parser::SessionCommand::ResetAll).await?;
                 self.state.set_role(None)?;
                 self.state.reset_all()?;
+                self.session.discard_temporary()?;
                 self.statements.clear();
                 self.state.forget_numbers();
                 self.state.advisory.unlock_all(false).await;

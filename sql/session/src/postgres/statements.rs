@@ -239,8 +239,12 @@ impl Connection {
     /// Checks the columns of a change before it runs, because it must not commit with wrong ones.
     pub(super) async fn check_returned(&mut self, statement: &Statement) -> Result<()> {
         if self.is_attached(&statement.parsed) && self.session.draft().is_none() {
-            let since = self.session.database().enter().await?.catalog().since;
-            if statement.checked == Some(since) && since > Timestamp::MIN {
+            let pin = self.session.database().enter().await?;
+            let since = pin.catalog().since;
+            if statement.checked == Some(since)
+                && since > Timestamp::MIN
+                && !pin.catalog().is_draft()
+            {
                 return Ok(());
             }
         }
@@ -379,7 +383,9 @@ impl Connection {
         else {
             return Ok(());
         };
-        let catalog = self.session.draft().unwrap_or_else(|| self.session.database().schema.last());
+        let database = self.session.database();
+        let catalog =
+            self.session.draft().map_or_else(|| database.shown(database.schema.last()), Ok)?;
         if (*checked < catalog.since || catalog.is_draft()) && self.status() != Status::Failed {
             // An enum may have new labels.
             let types = statement

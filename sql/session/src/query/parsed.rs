@@ -118,6 +118,7 @@ impl Parsed {
         check_time_zone(&ast)?;
         let inner = match &ast {
             Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => change,
+            Ast::Schema(SchemaCommand::Creation(creation)) => &creation.plain,
             ast => ast,
         };
         match inner {
@@ -430,17 +431,19 @@ impl Parsed {
         self.is_dml()
             || matches!(
                 self.statement(),
-                Ast::Partitioned(_) | Ast::Schema(SchemaCommand::CreateTableAs(_))
+                Ast::Partitioned(_)
+                    | Ast::Schema(SchemaCommand::CreateTableAs(_) | SchemaCommand::Creation(_))
             )
             || self.needs_locks()
     }
 
     /// Whether the statement only changes or shows the state of a session.
     pub fn needs_session(&self) -> bool {
-        matches!(
-            self.statement(),
-            Ast::Session(_) | Ast::Batch(_) | Ast::Database(DatabaseCommand::Use(_))
-        )
+        self.creates_temporary()
+            || matches!(
+                self.statement(),
+                Ast::Session(_) | Ast::Batch(_) | Ast::Database(DatabaseCommand::Use(_))
+            )
     }
 
     /// Whether the statement is `COMMIT`.

@@ -98,6 +98,13 @@ impl Parsed {
         }
     }
 
+    pub(crate) fn creates_temporary(&self) -> bool {
+        match self.statement() {
+            Ast::Schema(SchemaCommand::Creation(creation)) => creation.is_temporary,
+            _ => matches!(self.postgres_ddl(), Some(Ddl::Temporary(..))),
+        }
+    }
+
     pub(crate) fn is_concurrent(&self) -> bool {
         self.postgres.as_ref().is_some_and(|postgres| postgres.facts.is_concurrent)
     }

@@ -43,6 +43,7 @@ pub(crate) mod stream;
 mod switch;
 mod table;
 mod tables;
+mod temporary;
 pub mod timeline;
 pub mod transfer;
 pub(crate) mod uses;
@@ -74,6 +75,7 @@ pub use statements::{Statements, action};
 pub use switch::Switch;
 pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
+pub use temporary::{TEMPORARY_IDS, TemporaryTables};
 pub use v1::{Descriptor, TableState};
 
 use crate::encoding::Prefix;
@@ -107,7 +109,8 @@ pub struct Catalog {
     tables: Arc<Tables>,
     /// Whether the database has been dropped, in which case it has no tables.
     pub is_dropped: bool,
-    /// Set if only one transaction sees the catalog (G29). `since` then does not identify it.
+    /// Set if only one transaction (G29) or connection (G51) sees the catalog.
+    /// `since` then does not identify it.
     pub(crate) draft: Option<Arc<counter::Counters>>,
     /// Whether each of [`Switch::ALL`] is on.
     switches: [bool; Switch::ALL.len()],
@@ -156,7 +159,7 @@ impl Catalog {
         Catalog { prefix: self.prefix, switches: self.switches, ..Catalog::empty(self.dialect) }
     }
 
-    /// Whether the catalog has changes that are not committed yet.
+    /// Whether the catalog has changes that are not stored.
     pub fn is_draft(&self) -> bool {
         self.draft.is_some()
     }

@@ -4,6 +4,7 @@ use super::Draft;
 use super::index::ids_of;
 use super::statement::{NewOptions, Watched};
 use super::table::limit;
+use crate::catalog::TEMPORARY_IDS;
 use crate::catalog::options::change_options;
 use crate::catalog::stream::{Stream, Watch};
 use crate::catalog::{Column, Definition, Object, ObjectKind};
@@ -102,7 +103,8 @@ impl Draft<'_> {
 
     /// What the streams record of a table.
     pub(super) fn watches_of(&self, table: &Definition) -> Vec<Watch> {
-        self.all_objects().filter_map(|object| object.stream()?.watch(object.id, table)).collect()
+        let streams = self.all_objects().filter(|_| !TEMPORARY_IDS.contains(&table.id));
+        streams.filter_map(|object| object.stream()?.watch(object.id, table)).collect()
     }
 
     fn update_watches(&mut self) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::capture::{self, Author};
-use crate::catalog::{Catalog, Rights, Table, store};
+use crate::catalog::{Catalog, Rights, Table, TemporaryTables, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
 use futures::future::BoxFuture;
@@ -31,11 +31,29 @@ pub struct SchemaPin {
     role: Option<Arc<str>>,
     /// The key ids of its earlier pins that are out of use. A result may still read them (Z14).
     replaced: Vec<u32>,
+    /// The connection's temporary tables, and the catalog with them.
+    temporary: Option<(Arc<TemporaryTables>, Arc<Catalog>)>,
 }
 
 impl SchemaPin {
     pub(super) fn new(catalog: Arc<Catalog>, era: Era, schema: Arc<Schema>) -> SchemaPin {
-        SchemaPin { catalog, era, schema, role: None, replaced: Vec::new() }
+        SchemaPin { catalog, era, schema, role: None, replaced: Vec::new(), temporary: None }
+    }
+
+    /// Shows temporary tables too. Call it after [`for_role`](Self::for_role).
+    ///
+    /// # Errors
+    /// Those of [`TemporaryTables::over`].
+    pub fn with_temporary(self, tables: Option<Arc<TemporaryTables>>) -> Result<SchemaPin> {
+        let Some(tables) = tables else { return Ok(self) };
+        let shown = tables.over(&self.catalog)?;
+        Ok(SchemaPin { temporary: Some((tables, shown)), ..self })
+    }
+
+    /// Gives a later pin the role and the temporary tables of this one.
+    fn pass_on(&self, next: SchemaPin) -> Result<SchemaPin> {
+        let tables = self.temporary.as_ref().map(|(tables, _)| tables.clone());
+        next.for_role(self.role.as_ref())?.with_temporary(tables)
     }
 
     /// Restricts the transaction to a role's privileges.
@@ -55,7 +73,7 @@ impl SchemaPin {
     pub async fn renewed(&self) -> Result<SchemaPin> {
         match self.check().await {
             Err(error) if error.kind() == ErrorKind::Aborted => {
-                Ok(self.schema.enter().await?.for_role(self.role.as_ref())?)
+                self.pass_on(self.schema.enter().await?)
             }
             checked => Ok(checked.map(|()| self.clone())?),
         }
@@ -92,7 +110,7 @@ impl SchemaPin {
         }
         let Ok(next) = self.schema.enter().await else { return Err(error) };
         let replaced = self.unused_keys(&next.catalog, txn).ok_or(error)?;
-        SchemaPin { replaced, ..next }.for_role(self.role.as_ref())
+        self.pass_on(SchemaPin { replaced, ..next })
     }
 
     /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
@@ -133,8 +151,11 @@ impl SchemaPin {
         Ok(())
     }
 
-    /// Returns the same catalog, restricted to the role's rights.
-    fn limited(&self, catalog: Arc<Catalog>) -> Result<Arc<Catalog>> {
+    /// Returns the same catalog with the temporary tables, restricted to the role's rights.
+    fn limited(&self, mut catalog: Arc<Catalog>) -> Result<Arc<Catalog>> {
+        if let Some((tables, _)) = &self.temporary {
+            catalog = tables.over(&catalog)?;
+        }
         let Some(role) = &self.role else { return Ok(catalog) };
         Ok(catalog.with_rights(Arc::new(Rights::of(role, &catalog)?)))
     }
@@ -146,7 +167,7 @@ impl SchemaPin {
 
     /// Returns the tables.
     pub fn catalog(&self) -> &Arc<Catalog> {
-        &self.catalog
+        self.temporary.as_ref().map_or(&self.catalog, |(_, shown)| shown)
     }
 
     /// Returns an error if the schema has changed, so that a transaction that cannot commit fails
@@ -192,7 +213,7 @@ impl SchemaPin {
 
     /// The same pin with a catalog that only its transaction sees (G29).
     pub(crate) fn with_draft(&self, catalog: Catalog) -> SchemaPin {
-        SchemaPin { catalog: Arc::new(catalog), ..self.clone() }
+        SchemaPin { catalog: Arc::new(catalog), temporary: None, ..self.clone() }
     }
 
     async fn bind_now(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
@@ -332,7 +353,7 @@ impl SchemaPin {
     /// belongs to another era.
     pub async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         let schema = &self.schema;
-        if catalog.is_draft() || !may_be_outdated(catalog, &error) {
+        if self.catalog.is_draft() || !may_be_outdated(catalog, &error) {
             return Err(error);
         }
         let (mut newest, mut era) = schema.current().await?;

@@ -22,7 +22,7 @@
 
 use super::Schema;
 use super::pin::may_be_outdated;
-use crate::catalog::{Catalog, Rights};
+use crate::catalog::{Catalog, Rights, TemporaryTables};
 use crate::error::{Error, Result};
 use crate::value::timestamp_text;
 use std::future::Future;
@@ -39,8 +39,15 @@ pub struct SnapshotSchema {
     expected: Arc<Catalog>,
     /// The schema at the read timestamp. Empty until that timestamp is fixed.
     settled: Arc<OnceLock<Arc<Catalog>>>,
+    reader: Reader,
+}
+
+/// What makes the catalog of a session differ from the stored one.
+#[derive(Clone)]
+struct Reader {
     /// The current rights of the session's role, or `None` if the session has no role.
     rights: Option<Arc<Rights>>,
+    temporary: Option<Arc<TemporaryTables>>,
 }
 
 impl SnapshotSchema {
@@ -54,22 +61,23 @@ impl SnapshotSchema {
         schema: Arc<Schema>,
         snapshot: Snapshot,
         role: Option<&str>,
+        temporary: Option<Arc<TemporaryTables>>,
     ) -> Result<SnapshotSchema> {
         let rights = match role {
             Some(role) => Some(Box::pin(schema.rights(role)).await?),
             None => None,
         };
-        let settled = Arc::new(OnceLock::new());
+        let (reader, settled) = (Reader { rights, temporary }, Arc::new(OnceLock::new()));
         if snapshot.fixed().is_none()
             && let Some(expected) = schema.catalog_from(snapshot.timestamp())
         {
-            let expected = limited(expected, rights.as_ref());
-            return Ok(SnapshotSchema { schema, snapshot, expected, settled, rights });
+            let expected = reader.catalog(expected)?;
+            return Ok(SnapshotSchema { schema, snapshot, expected, settled, reader });
         }
         fix_timestamp(&snapshot).await?;
-        let expected = limited(schema.at(&snapshot).await?, rights.as_ref());
+        let expected = reader.catalog(schema.at(&snapshot).await?)?;
         let settled = Arc::new(OnceLock::from(expected.clone()));
-        Ok(SnapshotSchema { schema, snapshot, expected, settled, rights })
+        Ok(SnapshotSchema { schema, snapshot, expected, settled, reader })
     }
 
     /// Returns the schema at the read timestamp. While that timestamp is open, returns the expected
@@ -98,10 +106,10 @@ impl SnapshotSchema {
         }
         // Get the schema at the read timestamp. If the lease expired before that timestamp, this
         // call rereads the catalog (S1).
-        match self.schema.at(&self.snapshot).await {
+        match self.schema.at(&self.snapshot).await.and_then(|of| self.reader.catalog(of)) {
             Ok(catalog) => {
                 let counts = catalog.since == self.expected.since;
-                self.settled.get_or_init(|| limited(catalog, self.rights.as_ref()));
+                self.settled.get_or_init(|| catalog);
                 counts.then_some(outcome)
             }
             Err(error) => Some(Err(error)),
@@ -117,7 +125,7 @@ impl SnapshotSchema {
             return Ok(catalog.clone());
         }
         fix_timestamp(&self.snapshot).await?;
-        let catalog = limited(self.schema.at(&self.snapshot).await?, self.rights.as_ref());
+        let catalog = self.reader.catalog(self.schema.at(&self.snapshot).await?)?;
         Ok(self.settled.get_or_init(|| catalog).clone())
     }
 
@@ -129,7 +137,7 @@ impl SnapshotSchema {
     pub async fn fresh(&self) -> Result<Arc<Catalog>> {
         self.settle().await?;
         let catalog = self.schema.fresh_at(&self.snapshot).await?;
-        Ok(limited(catalog, self.rights.as_ref()))
+        self.reader.catalog(catalog)
     }
 
     /// Rereads the schema after a statement has failed because of an unknown table or an unfilled
@@ -144,9 +152,7 @@ impl SnapshotSchema {
         }
         self.settle().await?;
         match self.schema.reread_at(&self.snapshot).await? {
-            Some(catalog) if catalog.since != self.catalog().since => {
-                Ok(limited(catalog, self.rights.as_ref()))
-            }
+            Some(catalog) if catalog.since != self.catalog().since => self.reader.catalog(catalog),
             _ => Err(self.not_then(error).await),
         }
     }
@@ -173,10 +179,14 @@ async fn fix_timestamp(snapshot: &Snapshot) -> Result<()> {
     Ok(())
 }
 
-/// Returns the same catalog, restricted to `rights`. `None` means that the session has no role.
-fn limited(catalog: Arc<Catalog>, rights: Option<&Arc<Rights>>) -> Arc<Catalog> {
-    match rights {
-        Some(rights) => catalog.with_rights(rights.clone()),
-        None => catalog,
+impl Reader {
+    fn catalog(&self, mut stored: Arc<Catalog>) -> Result<Arc<Catalog>> {
+        if let Some(tables) = &self.temporary {
+            stored = tables.over(&stored)?;
+        }
+        Ok(match &self.rights {
+            Some(rights) => stored.with_rights(rights.clone()),
+            None => stored,
+        })
     }
 }

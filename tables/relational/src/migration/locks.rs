@@ -1,7 +1,6 @@
 //! The table locks of DDL, in PostgreSQL's modes (G46).
 
-use super::TEMPORARY_IDS;
-use crate::catalog::{Catalog, Definition, Table};
+use crate::catalog::{Catalog, Definition, TEMPORARY_IDS, Table};
 use crate::change::edit::TableEdit;
 use crate::change::{Change, Draft, TableChange};
 use crate::error::Result;
@@ -44,9 +43,15 @@ impl Survey {
         Ok(())
     }
 
+    /// Whether they change temporary tables, and concern no others.
+    pub fn has_only_temporary(&self) -> bool {
+        let is_temporary = |id| TEMPORARY_IDS.contains(id);
+        !self.tables.is_empty() && self.tables.iter().all(is_temporary) && self.locks.is_empty()
+    }
+
     /// Adds the lock on one table. A temporary one needs none.
     pub fn lock(&mut self, table: &Arc<Table>, mode: TableMode) {
-        if !TEMPORARY_IDS.contains(&table.id()) {
+        if !table.is_temporary() {
             let (_, known) = self.locks.entry(table.id()).or_insert((table.clone(), mode));
             *known = mode.max(*known);
         }

@@ -9,7 +9,6 @@ mod rows;
 mod temporary;
 
 pub use locks::Survey;
-pub use temporary::TEMPORARY_IDS;
 
 use crate::capture::Author;
 use crate::catalog::changes::Changes;
@@ -18,7 +17,7 @@ use crate::catalog::counter::{Counters, counter_key};
 use crate::catalog::store::{Locked, Stored};
 use crate::catalog::timeline::Timeline;
 use crate::catalog::work::{Kind, pending};
-use crate::catalog::{Catalog, Definition, Table};
+use crate::catalog::{Catalog, Definition, TEMPORARY_IDS, Table};
 use crate::change::{Change, Draft};
 use crate::error::{Error, Result, SqlState};
 use crate::jobs::{self, Job};
@@ -413,7 +412,6 @@ impl Migration {
     /// Those of a commit.
     pub async fn commit(&self, txn: &ReadWrite, author: &Author) -> Result<Receipt> {
         let (schema, changes) = (self.pin.schema(), self.changes());
-        self.next_temporary.inspect(|_| txn.discard(self.temporary_keys()));
         if changes.records.is_empty() && changes.objects.is_empty() {
             self.pin.bind_as(txn, author).await?;
             return Ok(txn.commit().await?);

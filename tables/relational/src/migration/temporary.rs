@@ -1,22 +1,18 @@
 //! Temporary tables, which need no turn (G46).
 //!
-//! They have ids that no stored table has. Their records and their rows never reach a commit, so the
-//! transaction puts them on top of each catalog that it goes on with.
+//! They have ids that no stored table has. Their records never reach a commit, so the transaction
+//! puts them on top of each catalog that it goes on with.
 
 use super::Migration;
 use crate::catalog::store::{self, Locked};
-use crate::catalog::{Catalog, Column};
-use crate::error::Result;
+use crate::catalog::{Catalog, Column, TEMPORARY_IDS, TemporaryTables};
+use crate::error::{Error, Result};
 use crate::lease::{SchemaPin, changed};
-use proto::KeyRange;
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::sync::Arc;
 use txn::client::{ReadWrite, TimestampBound};
 
-/// The ids of temporary tables, and of their parts.
-pub const TEMPORARY_IDS: Range<u32> = 1 << 29..1 << 30;
-/// Each transaction begins at a random id, with so many above it. Two that meet only share locks.
+/// Each connection begins at a random id, with so many above it. Two that meet only share table locks.
 const IDS_MAX: u32 = 1 << 24;
 
 impl Migration {
@@ -77,11 +73,58 @@ impl Migration {
         self.stored.objects = self.stored.objects.with(objects.collect());
         (self.changed, self.counters) = (from.changed.clone(), from.counters.clone());
         self.next_temporary = from.next_temporary;
+        self.show_temporary(tables)
+    }
+
+    /// Adds the temporary tables that earlier transactions have left (G51).
+    ///
+    /// # Errors
+    /// `Unsupported` if one hides a stored table, and the transaction has the turn.
+    pub fn begin_with(&mut self, kept: &TemporaryTables) -> Result<()> {
+        let records = kept.records(self.timeline.last());
+        let tables = BTreeSet::from_iter(records.keys().copied());
+        records.into_iter().for_each(|(id, record)| self.stored.set(id, Some(record)));
+        self.stored.objects = self.stored.objects.with(kept.objects.clone());
+        self.changed.extend(tables.iter().chain(kept.objects.keys()));
+        (self.counters, self.next_temporary) = (kept.counters.clone(), kept.next_id);
+        self.show_temporary(tables)
+    }
+
+    fn show_temporary(&mut self, tables: BTreeSet<u32>) -> Result<()> {
         let timeline = self.timeline.drafted(&self.stored, tables);
         self.timeline =
             timeline.and_then(|of| of.check_valid().map(|()| of)).map_err(|_| changed())?;
         self.pin_draft();
-        Ok(())
+        self.check_hidden()
+    }
+
+    /// Frees the name of a stored table for a temporary one.
+    ///
+    /// # Errors
+    /// `Unsupported` if the transaction has the turn.
+    pub fn hide(&mut self, name: &str) -> Result<()> {
+        self.timeline.hide(name);
+        self.pin_draft();
+        self.check_hidden()
+    }
+
+    /// Changes of the stored catalog find their tables by name.
+    fn check_hidden(&self) -> Result<()> {
+        let hidden = self.timeline.last().any_hidden().filter(|_| self.has_turn);
+        let Some(name) = hidden.map(|table| table.name()) else { return Ok(()) };
+        Err(Error::unsupported(format!(
+            "a transaction cannot change the stored schema while a temporary table hides `{name}`"
+        ))
+        .with_hint("give the temporary table another name"))
+    }
+
+    /// The temporary tables that outlive the transaction.
+    ///
+    /// # Errors
+    /// `Unsupported` if they are tied to something with another lifetime.
+    pub fn lasting(&self, dropped: &[u32]) -> Result<TemporaryTables> {
+        let kept = TemporaryTables::of(self.pin.catalog(), self.next_temporary, dropped);
+        kept.check(self.pin.catalog()).map(|()| kept)
     }
 
     /// Whether another catalog leaves the names of the temporary tables free, and has the types and the
@@ -89,7 +132,7 @@ impl Migration {
     fn fits_onto(&self, other: &Catalog) -> bool {
         let own = self.timeline.last();
         let is_free = |name: &str| {
-            other.find(name).is_none()
+            (other.find(name).is_none() || own.hidden(name).is_some())
                 && other.objects.find(name).is_none()
                 && other.table_of_index(name).is_none()
         };
@@ -104,14 +147,6 @@ impl Migration {
                 && table.indexes().iter().all(|index| is_free(index.name()))
                 && table.columns().iter().flat_map(used).flatten().all(is_kept)
         })
-    }
-
-    /// The keys of all temporary tables.
-    pub fn temporary_keys(&self) -> KeyRange {
-        let prefix = self.pin.schema().prefix();
-        let [start, end] =
-            [TEMPORARY_IDS.start, TEMPORARY_IDS.end].map(|id| prefix.key(&id.to_be_bytes()));
-        KeyRange { start, end }
     }
 
     /// The id of the next element.

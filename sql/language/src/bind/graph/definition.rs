@@ -34,7 +34,8 @@ impl Scanned {
 impl Binder<'_> {
     pub(super) fn element_table(&mut self, graph: &Object, of: &ElementTable) -> Result<Scanned> {
         self.expanding(graph, |binder| {
-            let table = binder.environment.catalog.table(&of.table)?;
+            let catalog = binder.environment.catalog;
+            let table = catalog.hidden(&of.table).map_or_else(|| catalog.table(&of.table), Ok)?;
             let (scan, names) = binder.scan(table, of.table.rsplit('.').next().unwrap_or_default());
             binder.note_scan(&scan);
             let was_stored = std::mem::replace(&mut binder.is_in_property, true);

@@ -11,7 +11,7 @@ use super::{
 use super::{options, stream};
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
-use crate::syntax::{CreateTableAs, SchemaCommand};
+use crate::syntax::{CreateTableAs, Creation, SchemaCommand};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -46,6 +46,9 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     if let Some(role) = role::create_or_drop(parser, true)? {
         return Ok(role);
     }
+    if let Some(creation) = creation(parser)? {
+        return Ok(Ast::Schema(SchemaCommand::Creation(creation)));
+    }
     if let Some(object) = object::create(parser)? {
         return Ok(object);
     }
@@ -54,6 +57,35 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
+    create_table(parser, name, if_not_exists)
+}
+
+/// Parses `OR REPLACE TABLE …`, `TEMP TABLE …` or both. Returns `None` for other statements.
+fn creation(parser: &mut Parser<'_>) -> Result<Option<Creation>> {
+    const FORMS: [(&str, bool, bool); 5] = [
+        ("TEMP TABLE", true, false),
+        ("TEMPORARY TABLE", true, false),
+        ("OR REPLACE TEMP TABLE", true, true),
+        ("OR REPLACE TEMPORARY TABLE", true, true),
+        ("OR REPLACE TABLE", false, true),
+    ];
+    let Some((_, is_temporary, replaces)) = FORMS.into_iter().find(|form| eat_all(parser, form.0))
+    else {
+        return Ok(None);
+    };
+    let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
+    let Name { text: name, position } = Name::parse(parser)?;
+    if if_not_exists && replaces {
+        return Err(Error::syntax("OR REPLACE and IF NOT EXISTS exclude each other").at(position));
+    }
+    if is_temporary && name.contains('.') {
+        return Err(Error::syntax("a temporary table has no schema").at(position));
+    }
+    let plain = Box::new(create_table(parser, name.clone(), if_not_exists)?);
+    Ok(Some(Creation { name, plain, is_temporary, replaces }))
+}
+
+fn create_table(parser: &mut Parser<'_>, name: String, if_not_exists: bool) -> Result<Ast> {
     let mut table = CreateTable { name, if_not_exists, ..CreateTable::default() };
     let mut extra = Clauses::default();
     let has_columns = parser.consume_token(&Token::LParen);

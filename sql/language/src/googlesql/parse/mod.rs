@@ -67,7 +67,7 @@ pub use crate::syntax::split::{
     self, Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in,
 };
 pub use crate::syntax::{
-    Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
+    Ast, BatchCommand, Clauses, CreateTableAs, Creation, DatabaseCommand, Dml, PlacementCommand,
     SchemaCommand, SessionCommand, Show,
 };
 pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
@@ -202,6 +202,7 @@ fn complete(statement: &mut Ast) -> Result<()> {
             rewrite(&mut **query)
         }
         Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => complete(change),
+        Ast::Schema(SchemaCommand::Creation(creation)) => complete(&mut creation.plain),
         Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
             InsertSource::Values(rows) => rewrite(rows),
             InsertSource::Query(query) => rewrite(&mut **query),

@@ -33,7 +33,7 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     } else if eat(parser, "SCHEMA") {
         "SCHEMA"
     } else if or_replace {
-        return Err(expected(parser, "VIEW, SCHEMA, FUNCTION or PROPERTY GRAPH"));
+        return Err(expected(parser, "TABLE, VIEW, SCHEMA, FUNCTION or PROPERTY GRAPH"));
     } else if eat(parser, "SEQUENCE") {
         "SEQUENCE"
     } else {

@@ -28,9 +28,8 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("CLOSE", "", "write COMMIT"),
     ("COMMENT", "", "the schema stores no comments; write -- and a comment in your script"),
     ("COPY", "", "write \\copy TABLE from FILE or \\copy TABLE to FILE at the prompt"),
-    ("CREATE OR REPLACE TABLE", "", "write DROP TABLE IF EXISTS name, then CREATE TABLE"),
-    ("CREATE TEMP", "", TEMPORARY),
-    ("CREATE TEMPORARY", "", TEMPORARY),
+    ("CREATE TEMP", "CREATE TEMP", TEMPORARY),
+    ("CREATE TEMPORARY", "CREATE TEMPORARY", TEMPORARY),
     ("CREATE TABLE", "WITH NO DATA", "write LIMIT 0"),
     ("DESCRIBE SELECT", "", "write SELECT … LIMIT 0 for the columns, or EXPLAIN SELECT … for the plan"),
     ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
@@ -47,7 +46,7 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
 
 const GRAPHS: &str =
     "write GRAPH name MATCH … RETURN …, or FROM GRAPH_TABLE(name MATCH … RETURN …)";
-const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
+const TEMPORARY: &str = "only a table can be temporary";
 const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";
 const UPSERT: &str = "write INSERT OR UPDATE INTO …, or INSERT … ON CONFLICT (key) DO UPDATE SET …";

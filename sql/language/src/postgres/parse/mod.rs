@@ -30,7 +30,7 @@ mod steps;
 mod tables;
 mod types;
 
-pub use self::tables::sequence_of;
+pub use self::tables::{PUBLIC, TEMPORARY, sequence_of};
 pub use command::{Command, Copy, CopyFormat, CopyOptions};
 pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
@@ -114,7 +114,8 @@ struct Parser<'t> {
     /// The start, the end and the name of each enum.
     types: BTreeMap<usize, (usize, String)>,
     /// The table of `SELECT … INTO`.
-    into: Option<Name>,
+    /// The table of `SELECT INTO`, and whether it is temporary.
+    into: Option<(Name, bool)>,
     may_select_into: bool,
     /// Set if `int` has 64 bits. It has the start and the end of each such word.
     widened: Option<BTreeMap<usize, usize>>,
@@ -254,14 +255,21 @@ impl<'t> Parser<'t> {
         if self.is("(") || self.is_any("select values table with insert update delete") {
             self.may_select_into = self.is("select");
             return Ok(match (self.query_or_change()?, self.into.take()) {
-                (Ast::Query(query), Some(name)) => command(Command::Ddl(Ddl::CreateTableAs {
-                    name,
-                    if_not_exists: false,
-                    columns: Vec::new(),
-                    query,
-                    has_data: true,
-                    materialized: None,
-                })),
+                (Ast::Query(query), Some((name, is_temporary))) => {
+                    let ddl = Ddl::CreateTableAs {
+                        name,
+                        if_not_exists: false,
+                        columns: Vec::new(),
+                        query,
+                        has_data: true,
+                        materialized: None,
+                    };
+                    command(Command::Ddl(if is_temporary {
+                        tables::temporary(ddl, false)?
+                    } else {
+                        ddl
+                    }))
+                }
                 (ast, _) => ast,
             });
         }

@@ -312,9 +312,9 @@ impl Parser<'_> {
             || self.is_any("from where group having ) ; into");
         let items = if is_empty { Vec::new() } else { self.list(Self::item)? };
         if may_have_into && self.eat("into") {
-            self.refuse_any("temp temporary")?;
+            let is_temporary = self.word_at(1) != "from" && self.eat_any("temp temporary");
             self.eat("table");
-            self.into = Some(self.name()?);
+            self.into = Some((self.name()?, is_temporary));
         }
         let mut select =
             Box::new(select_of(items, self.clause("from", Self::tables)?.unwrap_or_default()));

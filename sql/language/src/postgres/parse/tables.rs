@@ -90,22 +90,51 @@ pub fn sequence_of(expr: &Expr) -> Option<String> {
     None
 }
 
+/// The name of the schema that has none in the catalog.
+pub const PUBLIC: &str = "public";
+/// The schema in which statements find temporary tables.
+pub const TEMPORARY: &str = "pg_temp";
+
+/// Makes a new table temporary. Its name lies among those of `public`, whatever the search path.
+pub(super) fn temporary(mut creation: Ddl, drops: bool) -> Result<Ddl> {
+    if let Ddl::CreateTable(CreateTable { name, .. })
+    | Ddl::CreateTableAs { name: Name { text: name, .. }, .. } = &mut creation
+    {
+        *name = match name.split_once('.') {
+            None => format!("{PUBLIC}.{name}"),
+            Some((TEMPORARY | PUBLIC, short)) => format!("{PUBLIC}.{short}"),
+            Some(_) if drops => name.clone(),
+            Some(_) => {
+                return Err(SqlState::InvalidTableDefinition
+                    .error("cannot create temporary relation in non-temporary schema"));
+            }
+        };
+    }
+    Ok(Ddl::Temporary(creation.into(), drops))
+}
+
 impl Parser<'_> {
     pub(super) fn create_table(&mut self, is_temporary: bool) -> Result<Ddl> {
         match self.table_and_end()? {
-            (ddl, drops) if is_temporary => Ok(Ddl::Temporary(ddl.into(), drops)),
-            (ddl, false) => Ok(ddl),
+            (ddl, end) if is_temporary => temporary(ddl, end == Some(true)),
+            (ddl, None) => Ok(ddl),
             _ => Err(SqlState::InvalidTableDefinition
                 .error("ON COMMIT can only be used on temporary tables")),
         }
     }
 
-    /// Whether `ON COMMIT DROP` comes next. The other forms need a table that outlives its transaction.
-    fn drops_on_commit(&mut self) -> Result<bool> {
-        Ok(self.eat("on commit drop") || self.refuse("on commit").map(|()| false)?)
+    /// Parses `ON COMMIT`, and returns whether that drops the table.
+    fn drops_on_commit(&mut self) -> Result<Option<bool>> {
+        if self.eat("on commit preserve rows") {
+            return Ok(Some(false));
+        }
+        if self.is("on commit delete") {
+            return Err(self.refusal("ON COMMIT DELETE ROWS"));
+        }
+        Ok(self.eat("on commit drop").then_some(true))
     }
 
-    fn table_and_end(&mut self) -> Result<(Ddl, bool)> {
+    fn table_and_end(&mut self) -> Result<(Ddl, Option<bool>)> {
         let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
         if !self.is("(")
             || !matches!(self.word_at(1), ")" | "like") && matches!(self.word_at(2), "," | ")")
@@ -178,7 +207,7 @@ impl Parser<'_> {
         Ok(like)
     }
 
-    fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<(Ddl, bool)> {
+    fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<(Ddl, Option<bool>)> {
         let columns = self.is("(").then(|| self.words()).transpose()?.unwrap_or_default();
         let drops = self.drops_on_commit()?;
         self.refuse_any("of partition")

@@ -44,6 +44,10 @@ impl Session {
         if let Ast::Schema(SchemaCommand::CreateTableAs(_)) = parsed.statement() {
             return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
         }
+        if let Ast::Schema(SchemaCommand::Creation(_)) = parsed.statement() {
+            let message = "CREATE TABLE with TEMP or OR REPLACE cannot be part of a batch";
+            return Err(state_error(message).with_hint(END));
+        }
         if let (Some(batch), Some(ddl)) = (&mut self.batch, parsed.postgres_ddl()) {
             if self.database.is_strict() {
                 strict::check_postgres(parsed, &batch.plan.catalog()?)?;
@@ -76,6 +80,14 @@ impl Session {
         if self.in_transaction() {
             return Err(state_error("a batch cannot begin inside a transaction")
                 .with_hint("run COMMIT or ROLLBACK first"));
+        }
+        // Its statements would mean the stored table.
+        let shown = self.database.catalog().await;
+        if let Some(table) = shown.tables().find(|table| shown.hidden(table.name()).is_some()) {
+            let name = table.name();
+            return Err(state_error(&format!(
+                "a batch cannot begin while a temporary table hides `{name}`"
+            )));
         }
         if self.in_batch() {
             return Err(state_error("a batch is already open").with_hint(END));

@@ -43,7 +43,7 @@ impl Session {
             return Err(strict::refusal("CREATE TABLE … AS", hint));
         }
         let CreateTable { name, if_not_exists, .. } = &statement.table;
-        let catalog = self.database.catalog().await;
+        let catalog = self.database.schema.newest().await;
         if *if_not_exists && catalog.find(name).is_some() {
             return Ok(ResultSet::done(Command::CreateTable));
         }
@@ -116,7 +116,7 @@ impl Session {
 
     /// Gives change streams the rows of a complete table, as inserts into the table `name`.
     async fn record_rows(&self, unfinished: &str, name: &str) -> Result<()> {
-        let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
+        let reads = self.database.stored().begin_read_only(TimestampBound::Strong).await?;
         let table = reads.table(unfinished).await?;
         if !table.is_watched() {
             return Ok(());

@@ -86,7 +86,7 @@ impl Session {
         txn.limit_waits(own_limit.or(connection.lock_timeout()));
         let mut held = Held::default();
         loop {
-            let Some(mut survey) = wanted(&database.catalog().await) else {
+            let Some(mut survey) = wanted(&database.schema.newest().await) else {
                 return Ok(Some(locks));
             };
             if has_fault(crate::plants::ONLINE_UNLOCKED) {

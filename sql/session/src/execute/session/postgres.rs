@@ -68,7 +68,10 @@ impl Session {
                 self.set_for_database(database.as_ref(), name, value.as_deref()).await
             }
             Statement::Ddl(_) if self.in_transaction() => Err(in_block()),
-            Statement::Ddl(ddl) => self.define(ddl, parsed, params).await,
+            Statement::Ddl(_) => self.define_outside(parsed, params).await,
+            Statement::DiscardTemporary => {
+                self.discard_temporary().map(|()| ResultSet::done(Command::Set))
+            }
             // The settings of a session without the port have the same statements in both dialects.
             _ if let Ok(own) = Parsed::new(parsed.text())
                 && let Ast::Session(command) = own.statement() =>
@@ -82,7 +85,12 @@ impl Session {
     }
 
     /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).
-    async fn define(&mut self, ddl: &Ddl, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+    pub(super) async fn define(
+        &mut self,
+        ddl: &Ddl,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
         if self.database.is_strict() {
             crate::execute::strict::check_postgres(parsed, &*self.database.catalog().await)?;
         }
@@ -116,7 +124,7 @@ impl Session {
             _ => None,
         };
         let locks = Box::pin(self.lock_online(&wanted, parsed.is_concurrent())).await?;
-        let catalog = self.database.catalog().await;
+        let catalog = schema.newest().await;
         if let Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. } = ddl {
             let name = ddl::new_name(&catalog, &name.text, path)?;
             let table =
@@ -237,7 +245,8 @@ impl Session {
         let tables = &truncate::tables(&catalog, names, cascades, parsed)?;
         let (schema, ids) =
             (self.database.schema.clone(), Vec::from_iter(tables.iter().map(|table| table.id())));
-        if !self.in_transaction() && !self.has_advisory_lock() {
+        let is_stored = !tables.iter().any(|table| table.is_temporary());
+        if !self.in_transaction() && !self.has_advisory_lock() && is_stored {
             self.change_within(timer.clone(), move |txn: Transaction| async move {
                 txn.check_emptying(tables).await
             })

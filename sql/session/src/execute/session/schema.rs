@@ -70,6 +70,9 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
+        if parsed.creates_temporary() && self.database.temporary.is_none() {
+            self.database = self.database.with_own_temporary();
+        }
         let timer =
             self.connection.as_ref().map_or_else(|| self.timer(), |connection| connection.timer());
         if self.in_transaction() {
@@ -116,6 +119,10 @@ impl Session {
             State::Failed(reason) => return Err(failed(reason)),
             _ => return Err(state_error("cannot change the schema in a read-only transaction")),
         };
+        if let Some(temporary) = &self.database.temporary {
+            transaction.txn.use_private(&temporary.rows);
+            transaction.temporary = Some(temporary.clone());
+        }
         let defined =
             within(timer, Box::pin(transaction.define(parsed, params, &mut self.notices))).await;
         let result = defined.map(|(next, result)| {

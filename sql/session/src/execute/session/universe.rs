@@ -73,7 +73,9 @@ impl Session {
                     opened = opened.as_user(user).await?;
                     opened.check_entry()?;
                 }
-                self.database = opened;
+                let is_same = opened.is_same(&self.database);
+                self.database =
+                    opened.with_temporary(self.database.temporary.clone().filter(|_| is_same));
                 Ok(ResultSet::done(Command::Use))
             }
             DatabaseCommand::SetSwitch { database, switch, is_on } => {

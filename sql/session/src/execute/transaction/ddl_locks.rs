@@ -18,9 +18,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, TEMPORARY_IDS};
 use tables::lease::Schema;
-use tables::migration::{Migration, Survey, TEMPORARY_IDS};
+use tables::migration::{Migration, Survey};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use txn::client::{Conflict, Mark, ReadWrite};
@@ -33,6 +33,33 @@ pub(crate) enum Needs {
     Temporary,
     /// It needs these locks, and then the turn.
     Turn(Survey),
+}
+
+impl Needs {
+    /// Whether the statement changes a temporary table, and perhaps others.
+    pub fn has_temporary(&self) -> bool {
+        match self {
+            Needs::Nothing(_) => false,
+            Needs::Temporary => true,
+            Needs::Turn(survey) => survey.tables.iter().any(|id| TEMPORARY_IDS.contains(id)),
+        }
+    }
+}
+
+/// Like [`needs`], in either dialect.
+pub(crate) fn needs_in(parsed: &Parsed, catalog: &Arc<Catalog>, schema: &Schema) -> Needs {
+    if let Some(statement) = parsed.postgres_ddl() {
+        return needs(statement, parsed, catalog, schema);
+    }
+    let mut survey = Survey::default();
+    let changes = parsed.schema_changes(catalog);
+    // An invalid statement fails again when it runs.
+    let _ = changes.and_then(|changes| survey.add(catalog, &changes, schema.formulas()));
+    if parsed.creates_temporary() || survey.has_only_temporary() {
+        Needs::Temporary
+    } else {
+        Needs::Turn(survey)
+    }
 }
 
 /// Plans a statement without running it. One that fails needs the turn, whose holder may cure that.
@@ -73,9 +100,7 @@ pub(crate) fn needs(
         survey.tables.insert(table.id());
         survey.lock(table, TableMode::AccessExclusive);
     }
-    let is_temporary =
-        !survey.tables.is_empty() && survey.tables.iter().all(|id| TEMPORARY_IDS.contains(id));
-    if (is_new_temporary || is_temporary) && survey.locks.is_empty() {
+    if is_new_temporary && survey.locks.is_empty() || survey.has_only_temporary() {
         Needs::Temporary
     } else if is_valid && !survey.has_effect {
         Needs::Nothing(notices)
@@ -164,6 +189,8 @@ impl Transaction {
             let mut catalog = schema.newest().await;
             if self.draft.is_some() {
                 catalog = self.enter().await?.catalog().clone();
+            } else if let Some(temporary) = &self.temporary {
+                catalog = temporary.tables().over(&catalog)?;
             }
             let needs = needs(statement, parsed, &catalog, schema);
             let Needs::Turn(survey) = &needs else { return Ok(needs) };

@@ -1,9 +1,9 @@
 //! Runs DDL as a part of a transaction, in both dialects (G27, G29).
 
-use super::ddl_locks::Needs;
+use super::ddl_locks::{Needs, needs_in};
 use super::{Transaction, Undo, Writes, explained};
 use crate::execute::session::create_as::{creation, for_rows};
-use crate::parser::{Ast, CreateTableAs, Name, SchemaCommand};
+use crate::parser::{Ast, CreateTableAs, Creation, Name, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use crate::query::{NO_PARAMS, Params};
@@ -28,7 +28,7 @@ pub(crate) struct Draft {
     pub migration: Migration,
     /// The statements, for `SHOW SCHEMA HISTORY`.
     pub texts: Vec<Arc<str>>,
-    /// The id of each temporary table, and whether the commit drops it.
+    /// The id of each new temporary table, and whether the commit drops it.
     temporary: Vec<(u32, bool)>,
     /// Without the turn, the same tables on top of a newer catalog.
     next: OnceLock<Box<Draft>>,
@@ -62,6 +62,15 @@ struct Definer<'d> {
     parsed: &'d Parsed,
     params: &'d Params,
     notices: &'d mut Vec<String>,
+    /// What happens to a table that has the name of the new one.
+    namesake: Namesake,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Namesake {
+    Stays,
+    Hidden,
+    Dropped,
 }
 
 fn exact(name: &str) -> Name {
@@ -79,7 +88,8 @@ impl Transaction {
         self.txn.end_statement().await?;
         parsed.connection().inspect(|connection| connection.note_writer(&self.txn));
         let undo = Undo::new(&self.txn);
-        let mut definer = Definer { transaction: self.clone(), parsed, params, notices };
+        let namesake = Namesake::Stays;
+        let mut definer = Definer { transaction: self.clone(), parsed, params, notices, namesake };
         match Box::pin(definer.run()).await {
             Ok(result) => {
                 self.written.set(self.txn.bytes_in_memory())?;
@@ -95,9 +105,19 @@ impl Transaction {
         let draft = match self.draft.take() {
             Some(draft) if draft.next.get().is_some() => Arc::new(Draft::clone(&draft)),
             Some(draft) => draft,
-            None => Arc::new(self.new_draft(true).await?),
+            None => Arc::new(self.first_draft(true).await?),
         };
         Ok(Arc::make_mut(self.draft.insert(draft)))
+    }
+
+    async fn first_draft(&self, takes_turn: bool) -> Result<Draft> {
+        let mut draft = self.new_draft(takes_turn).await?;
+        if let Some(kept) =
+            self.temporary.as_ref().map(|of| of.tables()).filter(|of| !of.is_empty())
+        {
+            draft.migration.begin_with(&kept)?;
+        }
+        Ok(draft)
     }
 
     async fn new_draft(&self, takes_turn: bool) -> Result<Draft> {
@@ -114,7 +134,7 @@ impl Transaction {
     /// Prepares the draft for a statement. Only one about temporary tables needs no turn (G46).
     async fn draft_for(&mut self, is_temporary: bool) -> Result<&mut Draft> {
         match self.draft.clone() {
-            None => self.draft = Some(self.new_draft(!is_temporary).await?.into()),
+            None => self.draft = Some(self.first_draft(!is_temporary).await?.into()),
             Some(own) if !is_temporary && !own.migration.has_turn() => {
                 let mut migration = self.new_draft(true).await?.migration;
                 migration.take_temporary(&own.last().migration)?;
@@ -174,14 +194,19 @@ impl Transaction {
     pub(crate) async fn commit_draft(mut self) -> Result<Receipt> {
         let (txn, author) = (self.txn.clone(), self.active.author());
         let commit = async {
-            self.drop_temporary().await?;
+            let dropped = self.drop_temporary().await?;
+            let temporary = self.temporary.clone();
             let migration = &self.own_draft().await?.migration;
-            if migration.has_turn() {
-                return Box::pin(migration.commit(&txn, &author)).await;
-            }
-            txn.discard(migration.temporary_keys());
-            self.enter_stored().await?.bind_as(&txn, &author).await?;
-            Ok(txn.commit().await?)
+            let lasting = temporary.map(|of| Ok::<_, Error>((of, migration.lasting(&dropped)?)));
+            let lasting = lasting.transpose()?;
+            let receipt = if migration.has_turn() {
+                Box::pin(migration.commit(&txn, &author)).await?
+            } else {
+                self.enter_stored().await?.bind_as(&txn, &author).await?;
+                txn.commit().await?
+            };
+            lasting.into_iter().for_each(|(temporary, tables)| temporary.keep(tables));
+            Ok(receipt)
         };
         let committed = commit.await.map_err(|error| explained(&txn, error));
         if !txn.has_ended() {
@@ -191,15 +216,21 @@ impl Transaction {
         committed
     }
 
-    async fn drop_temporary(&mut self) -> Result<()> {
+    /// Drops the tables with `ON COMMIT DROP`, and returns their ids.
+    async fn drop_temporary(&mut self) -> Result<Vec<u32>> {
+        let mut dropped = Vec::new();
         for (id, drops) in std::mem::take(&mut self.own_draft().await?.temporary) {
             let Some(table) = self.catalog().by_id(id) else { continue };
-            if !drops {
+            if !drops && !table.is_temporary() {
                 return Err(Error::unsupported(
-                    "a temporary table that outlives its transaction is not supported",
+                    "a temporary table that refers to a stored one must end with its transaction",
                 )
-                .with_hint("Create it in a transaction block, with ON COMMIT DROP."));
+                .with_hint("Create it with ON COMMIT DROP."));
             }
+            if !drops {
+                continue;
+            }
+            dropped.push(id);
             if !self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
                 continue; // nothing stored depends on it
             }
@@ -215,7 +246,7 @@ impl Transaction {
                 self.apply(&change, None).await?;
             }
         }
-        Ok(())
+        Ok(dropped)
     }
 }
 
@@ -228,6 +259,14 @@ impl Definer<'_> {
         let needs = match parsed.postgres_ddl().zip(parsed.connection()) {
             Some((ddl, connection)) => {
                 Box::pin(self.transaction.lock_for(ddl, parsed, connection)).await?
+            }
+            None if self.transaction.temporary.is_some() => {
+                let Transaction { draft, pins, .. } = &self.transaction;
+                let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
+                match needs_in(parsed, pin.catalog(), pin.schema()) {
+                    Needs::Temporary => Needs::Temporary,
+                    _ => Needs::Turn(Default::default()),
+                }
             }
             None => Needs::Turn(Default::default()),
         };
@@ -243,16 +282,45 @@ impl Definer<'_> {
             (_, Some(Statement::Truncate { tables, cascades, .. })) => {
                 self.restart(tables, *cascades).await
             }
-            (Ast::Schema(SchemaCommand::CreateTableAs(statement)), _) => {
-                self.copy(statement, &[], true).await
-            }
-            _ => {
-                let change =
-                    parsed.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
-                for change in parsed.schema_changes(self.transaction.catalog())? {
-                    self.transaction.apply(&change, None).await?;
-                }
-                Ok(ResultSet::done(Command::of(&change)))
+            (Ast::Schema(SchemaCommand::Creation(creation)), _) => self.create(creation).await,
+            _ => self.googlesql(parsed).await,
+        }
+    }
+
+    async fn googlesql(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        if let Ast::Schema(SchemaCommand::CreateTableAs(statement)) = parsed.statement() {
+            return self.copy(statement, &[], true).await;
+        }
+        let change =
+            parsed.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+        if let Change::CreateTable(table) = &change {
+            self.free_name(&table.name).await?;
+        }
+        for change in parsed.schema_changes(self.transaction.catalog())? {
+            self.transaction.apply(&change, None).await?;
+        }
+        Ok(ResultSet::done(Command::of(&change)))
+    }
+
+    /// `CREATE TABLE` with `TEMP` or `OR REPLACE`.
+    async fn create(&mut self, creation: &Creation) -> Result<ResultSet> {
+        let Creation { name, plain, is_temporary, replaces } = creation;
+        self.namesake = match self.transaction.catalog().find(name).map(|of| of.is_temporary()) {
+            Some(false) if *is_temporary => Namesake::Hidden,
+            Some(was_temporary) if *replaces && was_temporary == *is_temporary => Namesake::Dropped,
+            _ => Namesake::Stays,
+        };
+        self.googlesql(&self.parsed.part(plain)).await
+    }
+
+    /// Makes room for a new table. A query that has begun still reads the old one.
+    async fn free_name(&mut self, name: &str) -> Result<()> {
+        match self.namesake {
+            Namesake::Stays => Ok(()),
+            Namesake::Hidden => self.transaction.own_draft().await?.migration.hide(name),
+            Namesake::Dropped => {
+                let removal = Change::DropTableAndIndexes { name: name.into(), if_exists: false };
+                self.transaction.apply(&removal, None).await
             }
         }
     }
@@ -290,13 +358,18 @@ impl Definer<'_> {
         };
         let before = self.transaction.catalog().clone();
         let name = ddl::new_name(&before, name, self.parsed.search_path())?;
-        let known = before.find(&name).map(|table| table.id());
+        let (known, made) = (before.find(&name), &self.transaction.own_draft().await?.temporary);
         let is_own =
-            self.transaction.own_draft().await?.temporary.iter().any(|(id, _)| Some(*id) == known);
-        if !is_own && language::postgres::find(&before, &with_schema(&name), &[]).is_some() {
+            known.is_some_and(|of| of.is_temporary() || made.iter().any(|(id, _)| *id == of.id()));
+        if !is_own && known.is_some() {
+            self.namesake = Namesake::Hidden;
+        } else if !is_own && language::postgres::find(&before, &with_schema(&name), &[]).is_some() {
             return Err(Error::unsupported(
-                "a temporary table with the name of another relation is not supported",
+                "a temporary table with the name of a view, a sequence or an index is not supported",
             ));
+        }
+        if matches!(creation, Ddl::CreateTable(_)) {
+            self.free_name(&name).await?;
         }
         let result = Box::pin(self.postgres(creation)).await?;
         let id = self.transaction.catalog().table(&name)?.id();
@@ -335,8 +408,9 @@ impl Definer<'_> {
         names: &[String],
         has_rows: bool,
     ) -> Result<ResultSet> {
-        let Definer { transaction, parsed, params, .. } = self;
+        let Definer { transaction, parsed, params, namesake, .. } = self;
         if statement.table.if_not_exists
+            && *namesake == Namesake::Stays
             && transaction.catalog().find(&statement.table.name).is_some()
         {
             return Ok(ResultSet::done(Command::CreateTable));
@@ -351,6 +425,8 @@ impl Definer<'_> {
         let table = for_rows(statement, names, &rows, parsed)?;
         let columns = Vec::from_iter(table.columns.iter().map(|column| column.name.clone()));
 
+        self.free_name(&table.name).await?;
+        let transaction = &mut self.transaction;
         transaction.apply(&creation(&table)?, None).await?;
         let mut count = 0;
         while let Some(batch) = rows.next_batch().await? {

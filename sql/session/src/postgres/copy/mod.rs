@@ -200,12 +200,8 @@ impl Connection {
         let names = insert_columns(None, table)?
             .into_iter()
             .map(|position| quote_ident(&table.columns()[position].name));
-        let schema = if full.contains('.') { "" } else { "public." };
-        Ok(format!(
-            "SELECT {} FROM {schema}{}",
-            Vec::from_iter(names).join(", "),
-            quote_path(&full)
-        ))
+        let from = quote_path(&language::postgres::exact_name(table));
+        Ok(format!("SELECT {} FROM {from}", Vec::from_iter(names).join(", ")))
     }
 
     pub(super) async fn copy_out(

@@ -21,7 +21,7 @@ use tables::postgres::{Declared, quote_ident, quote_path};
 pub(super) const TABLES: &[Declaration] = &[
     ("pg_class", "oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner oid=10, relam oid,
         relfilenode oid=0, reltablespace oid=0, relpages int4=0, reltuples float4=-1, relallvisible int4=0, reltoastrelid oid=0,
-        relhasindex bool, relisshared bool=f, relpersistence char=p, relkind char, relnatts int2, relchecks int2,
+        relhasindex bool, relisshared bool=f, relpersistence char, relkind char, relnatts int2, relchecks int2,
         relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
         relispopulated bool, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
         relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text,
@@ -205,6 +205,7 @@ impl Class<'_> {
             namespace,
             method,
             has_index,
+            if table.is_some_and(Table::is_temporary) { "t" } else { "p" },
             kind,
             columns as i64,
             checks as i64,
