@@ -186,6 +186,7 @@ pub fn parse(sql: &str) -> Result<Statement> {
         ) => {
             return Err(needs_session("a savepoint"));
         }
+        Ast::Session(SessionCommand::ShowTimeZone) => return Err(needs_session("SHOW TIMEZONE")),
         Ast::Session(SessionCommand::ResetAll) => return Err(needs_session("RESET ALL")),
         Ast::Partitioned(_) => return Err(needs_session("PARTITIONED")),
         Ast::Schema(SchemaCommand::CreateTableAs(_)) => {

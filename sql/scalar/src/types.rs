@@ -57,6 +57,11 @@ impl Type {
         matches!(self, Type::Float32 | Type::Float64)
     }
 
+    /// Whether this is TIME.
+    pub fn is_time_of_day(&self) -> bool {
+        matches!(self, Type::Postgres(declared) if declared.base == BaseType::Time)
+    }
+
     /// Whether this is a type of numbers.
     pub fn is_number(&self) -> bool {
         self.is_float() || matches!(self, Type::Int64 | Type::Numeric)

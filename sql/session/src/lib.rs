@@ -72,6 +72,7 @@ pub mod internal {
     pub use crate::execute::operator::{RunningQuery, ServerService};
     pub use crate::execute::prepared::example_value;
     pub use crate::execute::users::UserService;
+    pub use crate::postgres::copy::file::CopyFile;
     pub use crate::query::NO_PARAMS;
     pub use crate::query::admission::Load;
     pub use crate::query::failures::{PANIC, from_panic, text_of_panic};

@@ -138,10 +138,7 @@ fn a_migration_holds_up_its_writers_and_other_migrations() {
         ["009"]
     );
 
-    assert_eq!(
-        other.run("CREATE TEMP TABLE IF NOT EXISTS t (a int); DROP TABLE t"),
-        "ERROR 0A000; ready I"
-    );
+    other.rows("CREATE TEMP TABLE IF NOT EXISTS t (a int); DROP TABLE t");
     migrator.rows("BEGIN; DROP TABLE t");
     drop(migrator);
     assert_eq!(writer.run("ALTER TABLE t DROP b"), "ALTER TABLE; ready I");

@@ -28,6 +28,7 @@ const INSTANTS: &[&str] = &[
     "2024-11-03T09:30:00.000001Z", "9999-12-31T23:59:59.999Z",
 ];
 const NANOS: &[&str] = &["1969-12-31T23:59:59.999999999Z", "2024-01-31T10:00:00.000000001Z"];
+const TIMES: &[&str] = &["00:00:00", "23:59:59.999999", "24:00:00"];
 const UUIDS: &[&str] =
     &["00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff"];
 #[rustfmt::skip]
@@ -48,7 +49,7 @@ const GOOGLESQL: &[Kind] = &[
     ("BOOL", TRUTHS), ("INT64", INTEGERS), ("FLOAT64", DOUBLES), ("FLOAT32", FLOATS),
     ("NUMERIC", NUMERICS), ("NUMERIC(6, 2)", CENTS), ("STRING(MAX)", &[]), ("STRING(200)", &[]),
     ("BYTES(MAX)", &[]), ("DATE", DATES), ("TIMESTAMP", INSTANTS), ("TIMESTAMP", NANOS),
-    ("TIMESTAMP(3)", INSTANTS), ("UUID", UUIDS), ("JSON", DOCUMENTS),
+    ("TIMESTAMP(3)", INSTANTS), ("UUID", UUIDS), ("JSON", DOCUMENTS), ("TIME", TIMES),
 ];
 #[rustfmt::skip]
 const POSTGRES: &[Kind] = &[
@@ -56,7 +57,7 @@ const POSTGRES: &[Kind] = &[
     ("bigint", INTEGERS), ("double precision", DOUBLES), ("real", FLOATS), ("numeric", DECIMALS),
     ("numeric(6, 2)", CENTS), ("text", &[]), ("varchar(200)", &[]), ("char(200)", &[]), ("bytea", &[]),
     ("date", DATES), ("timestamp", INSTANTS), ("timestamptz", INSTANTS), ("timestamptz(3)", INSTANTS),
-    ("time", &["00:00:00", "23:59:59.999999", "24:00:00"]), ("uuid", UUIDS),
+    ("time", TIMES), ("uuid", UUIDS),
     ("interval", &["P0Y", "P1Y2M-3DT4H5M6.000007S", "PT-36H", "P-1M30D"]),
     ("json", DOCUMENTS), ("json", EXACT_DOCUMENTS), ("jsonb", DOCUMENTS), ("jsonb", EXACT_DOCUMENTS),
     ("inet", &["10.0.0.1", "10.1.0.0/16", "::1", "2001:db8::/32"]), MOODS,

@@ -133,8 +133,27 @@ fn google_functions() -> Vec<Function> {
     });
     let series =
         function("GENERATE_SERIES", "start, end[, step]", String::new(), "a row for each value");
-    listed.chain(others).chain([Function { returns_rows: true, ..series }]).collect()
+    let usual = USUAL.iter().flat_map(|(names, arguments, result)| {
+        names.split(' ').map(|name| function(name, arguments, String::new(), result))
+    });
+    listed.chain(others).chain(usual).chain([Function { returns_rows: true, ..series }]).collect()
 }
+
+/// Functions of other databases, which have no declaration, so that a schema may have their names.
+#[rustfmt::skip]
+const USUAL: &[(&str, &str, &str)] = &[
+    ("YEAR QUARTER MONTH DAY HOUR MINUTE SECOND DAYOFYEAR ISODOW ISOYEAR EPOCH", "time", "that part, as EXTRACT gives it"),
+    ("WEEKOFYEAR", "time", "the week of ISO 8601"),
+    ("DAYNAME MONTHNAME", "time", "the English name"),
+    ("LAST_DAY", "date", "the last day of the month"),
+    ("DATEDIFF", "'unit', start, end", "the number of units that begin between two times"),
+    ("STRFTIME", "time, format", "the time in a format such as '%d.%m.%Y'"),
+    ("STRPTIME", "text, format", "the time that a text has in a format"),
+    ("ARG_MAX ARG_MIN", "value, key", "the value of a row with the extreme key"),
+    ("COUNT_IF", "condition", "the number of rows in which it is true"),
+    ("LEN", "value", "the length of a text or an array"),
+    ("CURRENT_USER", "", "the name of the role or the user"),
+];
 
 /// The names of all topics.
 pub fn names(dialect: Dialect) -> impl Iterator<Item = &'static str> {

@@ -14,7 +14,7 @@ fn topics_are_found_by_their_first_words() {
         assert!(about("insert  into").is_ok_and(|text| text.contains("ON CONFLICT")));
         assert!(about("create").is_ok_and(|text| text.contains("VIEW") && !text.contains("DROP")));
         assert!(about("upper").is_err_and(|text| text.contains("\\df UPPER")));
-        assert_eq!(about("copy").is_ok(), dialect == Dialect::Postgres);
+        assert_eq!(about("pivot").is_ok(), dialect == Dialect::GoogleSql);
     }
 }
 
@@ -31,7 +31,8 @@ async fn each_topic_fits_a_screen_and_the_examples_run_in_order() {
             assert!(text.lines().count() <= 22, "{names:?}");
             assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{names:?}");
             let example = text.split_once("\nExample:").map(|(_, example)| example);
-            assert!(example.is_some() || text.contains("PostgreSQL port"), "{names:?}");
+            let needs_more = text.contains("PostgreSQL port") || text.contains("prompt runs it");
+            assert!(example.is_some() || needs_more, "{names:?}");
             for statement in sql::split_in(example.unwrap_or_default(), dialect) {
                 let result = session.execute(statement.sql).await;
                 result.unwrap_or_else(|error| panic!("{}", error.render(statement.sql)));

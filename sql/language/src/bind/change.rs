@@ -215,7 +215,29 @@ pub fn over_rows(
     items: &[SelectItem],
     values: &[(&ast::Expr, Receiver<'_>)],
 ) -> Result<(Bound, Vec<usize>)> {
-    let mut binder = Binder::new(environment);
+    over_given(Binder::new(environment), given, items, values)
+}
+
+/// Like [`over_rows`], for expressions that a table stores.
+///
+/// # Errors
+/// An expression is invalid.
+pub fn formulas(
+    environment: Environment<'_>,
+    given: &[Given<'_>],
+    items: &[SelectItem],
+    values: &[(&ast::Expr, Receiver<'_>)],
+) -> Result<(Bound, Vec<usize>)> {
+    over_given(Binder { is_in_formula: true, ..Binder::new(environment) }, given, items, values)
+}
+
+fn over_given(
+    mut binder: Binder<'_>,
+    given: &[Given<'_>],
+    items: &[SelectItem],
+    values: &[(&ast::Expr, Receiver<'_>)],
+) -> Result<(Bound, Vec<usize>)> {
+    let environment = binder.environment;
     let names = given.iter().flat_map(|given| binder.given(given)).collect();
     let end = binder.next_column();
     let level = Level {

@@ -13,6 +13,10 @@ use sqlparser::ast;
 use std::sync::Arc;
 use tables::{Code, Error, Result};
 
+/// DuckDB's functions that read a file.
+pub(crate) const READERS: [&str; 6] =
+    ["read_csv", "read_csv_auto", "read_json", "read_json_auto", "read_parquet", "read_xlsx"];
+
 /// The files of the person who runs a statement.
 pub trait Files: Send + Sync {
     /// Returns the table in a file. All calls for one path must return the same rows.
@@ -20,6 +24,16 @@ pub trait Files: Send + Sync {
     /// # Errors
     /// The file cannot be read as a table.
     fn open(&self, path: &str) -> Result<Arc<dyn FileTable>>;
+
+    /// Whether a path names a file, or is a pattern that matches one.
+    fn has(&self, _path: &str) -> bool {
+        false
+    }
+
+    /// The name of the column that has this text in the header of a file that was read.
+    fn column_for(&self, _heading: &str) -> Option<String> {
+        None
+    }
 
     /// Whether a file has been asked for. A plan of the statement then serves no later run.
     fn is_used(&self) -> bool;
@@ -42,6 +56,32 @@ impl Binder<'_> {
         matches!(quote, Some('\'' | '"')) && !is_stored()
     }
 
+    /// Returns the path in `read_csv('sales.csv')`, which is DuckDB's other spelling of the string.
+    pub(super) fn read_call<'f>(&self, factor: &'f ast::TableFactor) -> Option<&'f str> {
+        let ast::TableFactor::Table {
+            name,
+            args: Some(ast::TableFunctionArgs { args, settings: None }),
+            with_hints,
+            version: None,
+            with_ordinality: false,
+            ..
+        } = factor
+        else {
+            return None;
+        };
+        let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(ast::Expr::Value(path)))] =
+            &args[..]
+        else {
+            return None;
+        };
+        let is_reader = READERS.iter().any(|own| marked_name(name).eq_ignore_ascii_case(own));
+        let reads = is_reader && with_hints.is_empty() && self.environment.files.is_some();
+        match &path.value {
+            ast::Value::SingleQuotedString(path) if reads => Some(path),
+            _ => None,
+        }
+    }
+
     /// Without an alias, the table has the file's name up to the first dot.
     pub(super) fn file(&mut self, path: &str, alias: Option<&str>) -> Result<Source> {
         let table = self.open_file(path)?;
@@ -55,6 +95,26 @@ impl Binder<'_> {
             names.push(Named::new(alias, &field.name, value));
         }
         Ok(Source { rel: Rel::File { table, columns }, names })
+    }
+
+    /// If a name in quotes is the heading of a file, returns the name of its column.
+    pub(super) fn by_heading(&self, name: &ast::Ident) -> Option<ast::Ident> {
+        let is_stored = self.recorder.is_some() || !self.expanded.is_empty();
+        let quote = if self.environment.postgres.is_some() { '"' } else { '`' };
+        if is_stored || name.quote_style != Some(quote) || self.environment.catalog.is_strict() {
+            return None;
+        }
+        let value = self.environment.files?.column_for(&name.value)?;
+        Some(ast::Ident { value, ..name.clone() })
+    }
+
+    /// Replaces a heading among the first two names of a path.
+    pub(super) fn path_by_heading(&self, path: &[ast::Ident]) -> Option<Vec<ast::Ident>> {
+        let column = |place: usize| Some((place, self.by_heading(path.get(place)?)?));
+        let (place, column) = column(1).or_else(|| column(0))?;
+        let mut path = path.to_vec();
+        path[place] = column;
+        Some(path)
     }
 
     fn open_file(&self, path: &str) -> Result<Arc<dyn FileTable>> {

@@ -165,6 +165,9 @@ impl Binder<'_> {
                 let source = self.named(name, alias);
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }
+            TableFactor::Table { alias, sample, .. } if let Some(path) = self.read_call(factor) => {
+                (self.file(path, name_of(alias))?, alias, sample)
+            }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
                 let (mut relation, _) = self.within(visible, |binder| binder.query(subquery))?;

@@ -88,7 +88,7 @@ impl Binder<'_> {
         found.map_or_else(|| fields_of(&self.path(&path)?), Ok)
     }
 
-    /// Applies `EXCEPT` and `REPLACE`.
+    /// Applies `EXCEPT`, its synonym `EXCLUDE`, and `REPLACE`.
     fn star(
         &mut self,
         mut items: Vec<Named>,
@@ -99,7 +99,7 @@ impl Binder<'_> {
             opt_except,
             opt_replace,
             opt_ilike: None,
-            opt_exclude: None,
+            opt_exclude,
             opt_rename: None,
             opt_alias: None,
         } = options
@@ -110,11 +110,14 @@ impl Binder<'_> {
         let is_returned = self.level().takes_any_table;
         items.retain(|item| is_returned || !item.is_hidden);
         items.iter_mut().for_each(|item| (item.is_repeat, item.is_row) = (false, false));
-        let excepted = opt_except.iter();
-        for name in excepted.flat_map(|except| {
+        let excepted = opt_except.iter().flat_map(|except| {
             [&except.first_element].into_iter().chain(&except.additional_elements)
-        }) {
-            if !items.iter().any(|item| item.has_name(&name.value)) {
+        });
+        for name in excepted.chain(excluded(opt_exclude.as_ref())?) {
+            let is_known = |name: &Ident| items.iter().any(|item| item.has_name(&name.value));
+            let column = self.by_heading(name).filter(|column| !is_known(name) && is_known(column));
+            let name = column.as_ref().unwrap_or(name);
+            if !is_known(name) {
                 let message = format!("`*` has no column `{}`", name.value);
                 let error = Error::new(Code::UnknownColumn, message).with_column(&name.value);
                 return Err(error.at(position(name.span)));
@@ -234,6 +237,21 @@ impl Binder<'_> {
             None => rows,
         }
     }
+}
+
+/// The names after `EXCLUDE`.
+fn excluded(clause: Option<&ast::ExcludeSelectItem>) -> Result<Vec<&Ident>> {
+    let names = match clause {
+        None => &[],
+        Some(ast::ExcludeSelectItem::Single(name)) => std::slice::from_ref(name),
+        Some(ast::ExcludeSelectItem::Multiple(names)) => &names[..],
+    };
+    let columns = names.iter().map(|name| match &name.0[..] {
+        [ast::ObjectNamePart::Identifier(column)] => Ok(column),
+        _ => Err(refusal("the name of a table after EXCLUDE")
+            .with_hint("write table.* EXCLUDE (column)")),
+    });
+    columns.collect()
 }
 
 /// The argument, if the expression is `UNNEST(argument)`.

@@ -43,9 +43,9 @@ fn parts(operator: &JoinOperator) -> Result<(Kind, bool, &JoinConstraint)> {
             (Kind::Pairs(JoinKind::Left), true, constraint)
         }
         J::FullOuter(constraint) => (Kind::Pairs(JoinKind::Full), false, constraint),
-        J::LeftSemi(constraint) => (Kind::Matching(true), false, constraint),
+        J::Semi(constraint) | J::LeftSemi(constraint) => (Kind::Matching(true), false, constraint),
         J::RightSemi(constraint) => (Kind::Matching(true), true, constraint),
-        J::LeftAnti(constraint) => (Kind::Matching(false), false, constraint),
+        J::Anti(constraint) | J::LeftAnti(constraint) => (Kind::Matching(false), false, constraint),
         J::RightAnti(constraint) => (Kind::Matching(false), true, constraint),
         _ => return Err(refusal("this kind of join")),
     })

@@ -10,7 +10,7 @@
 //! | `quotes` | strings in double quotes that look like columns |
 //! | `graph` | property graphs |
 //! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
-//! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
+//! | `query`, `with`, `sets`, `pipes`, `pivot` | what surrounds a `SELECT` |
 //! | `dialect` | what a dialect decides: types, calls and the syntax of expressions |
 //! | `expr`, `paths`, `parts` | names, subqueries, and the parts of rows |
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
@@ -32,7 +32,7 @@ pub(crate) mod dialect;
 mod digits;
 mod encoded;
 mod expr;
-mod files;
+pub(crate) mod files;
 mod frame;
 pub(crate) mod from;
 mod functions;
@@ -47,6 +47,7 @@ mod parameters;
 mod parts;
 mod paths;
 mod pipes;
+mod pivot;
 mod precision;
 mod privileges;
 mod query;
@@ -64,7 +65,9 @@ mod uses;
 pub(crate) mod window;
 mod with;
 
-pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, proto_names, values};
+pub use change::{
+    Given, Receiver, Target, changed_rows, formulas, inserted, over_rows, proto_names, values,
+};
 pub use dialect::deparsed;
 pub(crate) use encoded::plain;
 pub use files::Files;
@@ -211,6 +214,8 @@ pub(crate) struct Binder<'b> {
     is_in_property: bool,
     /// Whether the current text is that of an index or of a built-in function, which no mode changes.
     pub(crate) is_in_fixed_text: bool,
+    /// Whether the current text is a default, a check, a generated column or a part of an index.
+    pub(crate) is_in_formula: bool,
     /// Set while a text that a schema is about to store is examined.
     pub(crate) findings: Option<crate::postgres::bind::Findings>,
     /// The given columns and new values that stand for a column with microseconds.
@@ -370,6 +375,7 @@ impl<'b> Binder<'b> {
             is_copy: false,
             is_in_property: false,
             is_in_fixed_text: false,
+            is_in_formula: false,
             findings: None,
             micros: BTreeSet::new(),
             collated: BTreeSet::new(),

@@ -85,6 +85,8 @@ impl Operand {
     pub(crate) fn type_name(&self) -> String {
         if matches!(self.form, Form::Null) {
             "NULL".to_owned()
+        } else if self.expr.data_type.is_time_of_day() {
+            "TIME".to_owned()
         } else {
             self.expr.data_type.to_string()
         }

@@ -238,6 +238,20 @@ impl Binder<'_> {
         order: &'o [ast::OrderByExpr],
         positions: Option<&[Named]>,
     ) -> Result<Vec<Key<'o>>> {
+        if let ([ast::OrderByExpr { expr: ast::Expr::Identifier(word), options, .. }], Some(all)) =
+            (order, positions)
+            && word.quote_style.is_none()
+            && word.value.eq_ignore_ascii_case("ALL")
+            && self.environment.postgres.is_none()
+            && self.find(std::slice::from_ref(word))?.is_none()
+        {
+            self.refuse_if_strict("ORDER BY ALL", "list the columns")?;
+            let key = |item: &Named| {
+                self.check_sortable("ORDER BY", &item.value.expr.data_type)?;
+                Ok((item.value.expr.clone(), options))
+            };
+            return all.iter().map(key).collect();
+        }
         let mut keys = Vec::with_capacity(order.len());
         for ast::OrderByExpr { expr, options, with_fill } in order {
             refuse_if(with_fill.is_some(), "WITH FILL")?;

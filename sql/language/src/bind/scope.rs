@@ -315,7 +315,16 @@ pub(super) fn meaning<'n>(
 impl Binder<'_> {
     /// Resolves the start of a path. Also returns the number of names that this takes.
     pub(crate) fn find(&self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
-        let found = self.levels.iter().rev().find_map(|level| level.find(path, self).transpose());
+        let find = |path| self.levels.iter().rev().find_map(|of| of.find(path, self).transpose());
+        let mut found = find(path);
+        let is_missing = |found: &Option<Result<Meaning>>| match found {
+            Some(found) => found.as_ref().is_err_and(|error| error.code() == Code::UnknownColumn),
+            None => true,
+        };
+        let other = is_missing(&found).then(|| self.path_by_heading(path)).flatten();
+        if let Some(other) = other.as_deref().map(find).filter(|other| !is_missing(other)) {
+            found = other;
+        }
         Ok(found.transpose()?.map(|meaning| match meaning {
             Meaning::Value(named, count) => (named.value, count),
             Meaning::Row(columns) => (row_of(columns).into(), 1),

@@ -1,4 +1,4 @@
-//! Binds `generate_series(first, last, step)` in `FROM`.
+//! Binds `generate_series(first, last, step)` in `FROM`, and `range`, which ends before `last`.
 
 use super::aggregate::arguments;
 use super::from::Source;
@@ -7,6 +7,7 @@ use super::{Binder, Operand};
 use crate::googlesql::bind::conversions::convert;
 use crate::googlesql::bind::signature;
 use crate::googlesql::parse::forms::call_with;
+use crate::googlesql::parse::generated;
 use engine::tree::{Expr, ExprKind, Rel};
 use scalar::Type;
 use scalar::order::Comparison;
@@ -14,21 +15,39 @@ use sqlparser::ast;
 use tables::Result;
 
 pub(crate) const SERIES: &str = "generate_series";
+pub(crate) const RANGE: &str = "range";
 /// An array has a limit, so a series of whole numbers consists of arrays of this length.
 const PIECE: i64 = 10_000;
 
 impl Binder<'_> {
     /// The only column has the name of the table.
-    pub(crate) fn series(&mut self, written: &[ast::FunctionArg], name: &str) -> Result<Source> {
+    pub(crate) fn series(
+        &mut self,
+        function: &str,
+        written: &[ast::FunctionArg],
+        name: &str,
+    ) -> Result<Source> {
         let list = ast::FunctionArgumentList {
             duplicate_treatment: None,
             args: written.to_vec(),
             clauses: Vec::new(),
         };
-        let whole = self.expr(&call_with(SERIES, ast::FunctionArguments::List(list)))?;
+        let whole = self.expr(&call_with(function, ast::FunctionArguments::List(list)))?;
         let is_divisible = whole.expr.data_type == Type::Int64.array() && !whole.expr.is_volatile();
-        let (rel, value) = match arguments(SERIES, written, false)?[..] {
-            [first, last] if is_divisible => self.in_pieces(first, last, name)?,
+        let (rel, value) = match arguments(function, written, false)?[..] {
+            [first, last] if is_divisible && function == SERIES => {
+                self.in_pieces(first, last, name)?
+            }
+            [end] | [_, end] if is_divisible && function == RANGE => {
+                let zero = generated("0")?;
+                let first = arguments(function, written, false)?.into_iter().rev().nth(1);
+                let last = ast::Expr::BinaryOp {
+                    left: Box::new(end.clone()),
+                    op: ast::BinaryOperator::Minus,
+                    right: Box::new(generated("1")?),
+                };
+                self.in_pieces(first.unwrap_or(&zero), &last, name)?
+            }
             _ => self.terms(whole, name)?,
         };
         Ok(Source { rel, names: vec![Named::new(name, name, value)] })

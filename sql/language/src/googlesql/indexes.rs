@@ -93,7 +93,7 @@ pub(crate) fn column_for(catalog: &Catalog, table: &Table, text: &str) -> Result
         postgres: None,
     };
     let (mut bound, _) =
-        bind::over_rows(environment, &given, &items, &[]).map_err(Error::without_position)?;
+        bind::formulas(environment, &given, &items, &[]).map_err(Error::without_position)?;
     let field = bound.columns.remove(0).field;
     let is_refused = field.data_type == tables::Type::Interval || field.data_type.has_tokens();
     if is_refused || !field.data_type.has_order() {

@@ -73,6 +73,8 @@ pub struct Clauses {
     pub alias: Option<String>,
     /// Whether an `INSERT` has `OVERRIDING SYSTEM VALUE`.
     pub overrides_identity: bool,
+    /// `INSERT OR REPLACE`, which must have a value for each column.
+    pub replaces: bool,
     /// `OVERRIDING USER VALUE`.
     pub ignores_identity: bool,
     /// A spelling that Cloud Spanner lacks, and what to write there.
@@ -114,6 +116,7 @@ pub enum SessionCommand {
     /// `None` removes the limit.
     SetTimeout(Option<Duration>),
     ShowTimeout,
+    ShowTimeZone,
     ShowVariable(Variable),
 }
 

@@ -31,7 +31,7 @@ pub mod text;
 pub mod time;
 
 pub use fixed::Fixed;
-pub use session::Connection;
+pub use session::{Connection, Port};
 
 use crate::functions::unchecked;
 use crate::{Datum, Interval, Type};

@@ -11,7 +11,7 @@ use tables::{Error, Result};
 /// The version that clients see. A higher one makes tools ask for newer columns of the catalog.
 pub const SERVER_VERSION: &str = concat!("15.0 (Meridian ", env!("CARGO_PKG_VERSION"), ")");
 
-/// What functions know about the connection of a client.
+/// What functions know about the client of a statement.
 pub trait Connection: Send + Sync + std::fmt::Debug {
     /// When the transaction began, in microseconds since 1970. The first call in a transaction
     /// passes the present time.
@@ -20,11 +20,17 @@ pub trait Connection: Send + Sync + std::fmt::Debug {
     /// The name of the database.
     fn database(&self) -> String;
 
+    /// The value of a setting, if the client has it.
+    fn setting(&self, name: &str) -> Option<String>;
+
+    /// Returns `None` if the client does not use the PostgreSQL port.
+    fn port(&self) -> Option<&dyn Port>;
+}
+
+/// What only a connection to the PostgreSQL port has.
+pub trait Port {
     /// The number that identifies the connection.
     fn process_id(&self) -> i32;
-
-    /// The value of a setting, if it exists.
-    fn setting(&self, name: &str) -> Option<String>;
 
     /// Changes a setting, and returns its new value. `None` is the default.
     ///
@@ -48,7 +54,7 @@ pub(super) static ROWS: &[Row] = &[
         Ok(connection(c)?.database().into())
     }),
     varying("pg_backend_pid", "> int4", Statement, |c, _| {
-        Ok(i64::from(connection(c)?.process_id()).into())
+        Ok(i64::from(port(c)?.process_id()).into())
     }),
     asked("pg_blocking_pids", "int4 > int4[]", Request::Blockers),
     sql("pg_isolation_test_session_is_blocked", "int4 int4[] > bool", "pg_blocking_pids(a1) && a2"),
@@ -70,10 +76,10 @@ pub(super) static ROWS: &[Row] = &[
     ),
     varying("current_setting", "text bool? > text", Statement, current_setting),
     varying("set_config", "text text bool > text", Volatile, |c, a| {
-        Ok(connection(c)?.set(a[0].text()?, a[1].text().ok(), a[2].is_true())?.into())
+        Ok(port(c)?.set(a[0].text()?, a[1].text().ok(), a[2].is_true())?.into())
     }),
     varying("pg_sleep", "float8 > void", Volatile, |c, a| {
-        connection(c)?.sleep(a[0].float().unwrap_or(0.0));
+        port(c)?.sleep(a[0].float().unwrap_or(0.0));
         Ok("".into())
     }),
     lax("format_type", "oid int4 > text", |_, a| {
@@ -205,10 +211,24 @@ pub fn name_parts(text: &str) -> Vec<String> {
 }
 
 fn connection<'c>(call: &Call<'c>) -> Result<&'c dyn Connection> {
-    call.context.connection.ok_or_else(|| {
-        Error::unsupported("this function needs a connection to the PostgreSQL port")
-    })
+    call.context.connection.ok_or_else(needs_port)
 }
+
+fn port<'c>(call: &Call<'c>) -> Result<&'c dyn Port> {
+    connection(call)?.port().ok_or_else(needs_port)
+}
+
+fn needs_port() -> Error {
+    Error::unsupported("this function needs a connection to the PostgreSQL port")
+}
+
+/// `CURRENT_USER` in GoogleSQL.
+pub static CURRENT_USER: Function = Function::new("CURRENT_USER", |call, _| {
+    let client = connection(call)?;
+    let role = client.setting("role").filter(|role| role != "none");
+    Ok(role.or_else(|| client.setting("session_authorization")).into())
+})
+.with_volatility(Statement);
 
 /// The error for a setting that does not exist.
 pub fn unknown_setting(name: &str) -> Error {
@@ -221,8 +241,11 @@ fn current_setting(call: &Call<'_>, values: &[Datum]) -> Result<Datum> {
         return Ok("public".into());
     }
     let found = connection(call)?.setting(name);
-    if found.is_none() && !values.get(1).is_some_and(Datum::is_true) {
-        return Err(unknown_setting(name));
+    if found.is_none() {
+        port(call)?;
+        if !values.get(1).is_some_and(Datum::is_true) {
+            return Err(unknown_setting(name));
+        }
     }
     Ok(found.into())
 }

@@ -66,6 +66,7 @@ pub struct Database {
     pub(crate) role: Option<Arc<str>>,
     /// The user for whom a server runs the statements.
     pub(crate) user: Option<Arc<Account>>,
+    pub(crate) caller: Arc<crate::query::Caller>,
     /// The temporary tables of the session that the handle belongs to.
     pub(crate) temporary: Option<Arc<Temporary>>,
 }
@@ -134,6 +135,7 @@ impl Database {
             databases: self.databases.clone(),
             role: self.role.clone(),
             user: self.user.clone(),
+            caller: self.caller.clone(),
             temporary: self.temporary.clone(),
         }
     }
@@ -300,7 +302,13 @@ impl Database {
             let schema = SnapshotSchema::choose(schema, snapshot.clone(), role, temporary).await?;
             let engine = self.engine.clone();
             let request_tag = None;
-            Ok(ReadOnlyTransaction { snapshot, schema, engine, request_tag })
+            Ok(ReadOnlyTransaction {
+                snapshot,
+                schema,
+                engine,
+                caller: self.caller.clone(),
+                request_tag,
+            })
         })
     }
 
@@ -402,6 +410,7 @@ impl Database {
         }
         self.temporary.iter().for_each(|temporary| txn.use_private(&temporary.rows));
         Transaction {
+            caller: self.caller.clone(),
             temporary: self.temporary.clone(),
             draft: None,
             deferred: (pins.begun.catalog().dialect == tables::catalog::Dialect::Postgres)

@@ -129,7 +129,18 @@ impl Databases {
         engine.activity.open(&schema, &named.name);
         let databases = self.clone();
         let (role, user, temporary) = Default::default();
-        Ok(Arc::new(Database { client, engine, schema, named, databases, role, user, temporary }))
+        let caller = Arc::new(crate::query::Caller { database: named.name.clone(), user: None });
+        Ok(Arc::new(Database {
+            client,
+            engine,
+            schema,
+            named,
+            databases,
+            role,
+            user,
+            caller,
+            temporary,
+        }))
     }
 
     /// Creates a database with the schema that `statements` define, in one transaction.

@@ -48,6 +48,7 @@ use txn::client::ReadWrite;
 /// Runs an `INSERT`, `UPDATE` or `DELETE` statement inside a transaction.
 pub(crate) struct Change<'c> {
     pub(crate) engine: &'c Engine,
+    caller: &'c Arc<crate::query::Caller>,
     pub(crate) catalog: &'c Arc<Catalog>,
     pub(crate) txn: &'c ReadWrite,
     pub(crate) schema: &'c Arc<Schema>,
@@ -90,12 +91,13 @@ impl<'c> Change<'c> {
         transaction: &'c Transaction,
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
-        let Transaction { engine, txn, deferred, .. } = transaction;
+        let Transaction { engine, caller, txn, deferred, .. } = transaction;
         parsed.connection().inspect(|connection| connection.note_writer(txn));
         let before = txn.as_of(txn.visible_writes()).viewing();
         let held = engine.memory.share();
         Change {
             engine,
+            caller,
             catalog,
             txn,
             schema: transaction.pin().schema(),
@@ -211,6 +213,7 @@ impl<'c> Change<'c> {
             verifies_reads: self.verifies_reads,
             params: self.params,
             connection: self.parsed.connection(),
+            caller: self.caller,
             steps: self.steps,
             is_measured,
             has_low_priority: self.parsed.has_low_priority,

@@ -235,6 +235,7 @@ impl Partitioned<'_> {
             verifies_reads: false,
             params: self.params,
             connection: None,
+            caller: &self.database.caller,
             steps: &[],
             is_measured: false,
             has_low_priority: parsed.has_low_priority,

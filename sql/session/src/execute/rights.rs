@@ -30,7 +30,10 @@ impl Database {
     pub fn as_user<'a>(&'a self, user: &'a Arc<Account>) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
             let role = self.roles_of(user).await?.map(Arc::from);
-            Ok(Arc::new(Database { role, user: Some(user.clone()), ..self.copy() }))
+            let name = Some(user.user.name.clone());
+            let caller =
+                Arc::new(crate::query::Caller { database: self.name().into(), user: name });
+            Ok(Arc::new(Database { role, user: Some(user.clone()), caller, ..self.copy() }))
         })
     }
 

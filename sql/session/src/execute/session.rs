@@ -352,6 +352,7 @@ impl Session {
                 Ok(ResultSet::done(Command::Set))
             }
             SessionCommand::ShowTimeout => Ok(self.show_timeout()),
+            SessionCommand::ShowTimeZone => Ok(Box::pin(self.show_setting("TimeZone")).await),
             SessionCommand::ShowVariable(variable) => self.show(*variable).await,
         }
     }

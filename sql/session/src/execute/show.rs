@@ -2,6 +2,7 @@
 
 use super::database::Database;
 use crate::query::result::{Command, ResultSet};
+use language::bind::Files;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Catalog, Phase, Statements, Table, action};
@@ -28,6 +29,8 @@ pub(crate) fn tables(catalog: &Catalog) -> ResultSet {
     ResultSet::texts(Command::Show, &["table", "primary_key", "parent", "on_delete"], rows)
 }
 
+const DESCRIBED: [&str; 4] = ["column", "type", "nullable", "key"];
+
 pub(crate) fn describe(table: &Table) -> ResultSet {
     let rows = table
         .columns()
@@ -48,7 +51,18 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
             ]
         })
         .collect();
-    ResultSet::texts(Command::Show, &["column", "type", "nullable", "key"], rows)
+    ResultSet::texts(Command::Show, &DESCRIBED, rows)
+}
+
+/// `DESCRIBE` for a name that no table has. Returns `None` if it names no file either.
+pub(crate) fn describe_file(files: Option<&dyn Files>, path: &str) -> Option<Result<ResultSet>> {
+    let row = |column: &tables::Field| {
+        let texts = [column.name.clone(), column.data_type.to_string(), "YES".into()];
+        texts.into_iter().map(Value::from).chain([Value::Null]).collect()
+    };
+    Some(files.filter(|files| files.has(path))?.open(path).map(|file| {
+        ResultSet::texts(Command::Show, &DESCRIBED, file.columns().iter().map(row).collect())
+    }))
 }
 
 pub(crate) fn create_statement(table: &Table, catalog: &Catalog) -> Result<ResultSet> {

@@ -54,6 +54,7 @@ pub struct Transaction {
     pub(crate) txn: ReadWrite,
     pub(super) pins: Arc<Pins>,
     pub(crate) engine: Arc<Engine>,
+    pub(crate) caller: Arc<crate::query::Caller>,
     /// Lists the transaction in `SPANNER_SYS` until the last clone is dropped.
     pub(crate) active: Arc<Active>,
     /// Counts the writes of statements until the last clone is dropped (Q9).
@@ -108,6 +109,7 @@ pub struct ReadOnlyTransaction {
     pub(crate) snapshot: Snapshot,
     pub(crate) schema: SnapshotSchema,
     pub(crate) engine: Arc<Engine>,
+    pub(crate) caller: Arc<crate::query::Caller>,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -466,6 +468,7 @@ impl Transaction {
             verifies_reads: false,
             params,
             connection: parsed.connection(),
+            caller: &self.caller,
             steps: &[],
             is_measured: parsed.is_profiled,
             has_low_priority: parsed.has_low_priority,
@@ -736,6 +739,7 @@ impl ReadOnlyTransaction {
             verifies_reads: false,
             params,
             connection: parsed.connection(),
+            caller: &self.caller,
             steps: &[],
             is_measured: parsed.is_profiled,
             has_low_priority: parsed.has_low_priority,
@@ -878,7 +882,12 @@ async fn read_statement(
         Ast::Show(Show::Indexes(Some(name))) => {
             table(name).map(|table| show::indexes(std::iter::once(table)))
         }
-        Ast::Show(Show::Columns(name)) => table(name).map(|table| show::describe(table)),
+        Ast::Show(Show::Columns(name)) => {
+            table(name).map(|table| show::describe(table)).or_else(|error| {
+                show::describe_file(parsed.files().filter(|_| !catalog.is_strict()), &name.text)
+                    .unwrap_or(Err(error))
+            })
+        }
         Ast::Show(Show::CreateTable(name)) => {
             table(name).and_then(|table| show::create_statement(table, catalog))
         }

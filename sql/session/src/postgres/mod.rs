@@ -14,7 +14,7 @@
 //! ```
 
 mod blocks;
-mod copy;
+pub(crate) mod copy;
 mod messages;
 mod omissions;
 mod pipeline;

@@ -15,7 +15,7 @@ use crate::query::result::{self, ResultSet};
 use language::postgres::parse::{Command, Copy, Ddl};
 use proto::locking::TableMode;
 use scalar::postgres::session::unknown_setting;
-use scalar::postgres::{Connection as _, binary, text};
+use scalar::postgres::{Connection as _, Port as _, binary, text};
 use scalar::{Datum, Zone};
 use std::sync::Arc;
 use tables::postgres::SqlState;

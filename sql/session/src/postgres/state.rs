@@ -516,10 +516,6 @@ impl scalar::postgres::Connection for State {
         self.database.name().to_owned()
     }
 
-    fn process_id(&self) -> i32 {
-        self.process_id
-    }
-
     fn setting(&self, name: &str) -> Option<String> {
         let (is_read_only, level) = self.modes();
         Some(match &name.to_ascii_lowercase()[..] {
@@ -528,6 +524,16 @@ impl scalar::postgres::Connection for State {
             ISOLATION => self.granted(self.values().level).name().to_owned(),
             _ => self.values().get(name)?.to_owned(),
         })
+    }
+
+    fn port(&self) -> Option<&dyn scalar::postgres::Port> {
+        Some(self)
+    }
+}
+
+impl scalar::postgres::Port for State {
+    fn process_id(&self) -> i32 {
+        self.process_id
     }
 
     fn set(&self, name: &str, value: Option<&str>, is_local: bool) -> Result<String> {

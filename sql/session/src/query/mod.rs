@@ -16,6 +16,7 @@
 pub(crate) mod admission;
 mod ambient;
 pub(crate) mod cache;
+mod caller;
 mod command;
 pub(crate) mod engine;
 pub(crate) mod explain;
@@ -37,6 +38,7 @@ pub(crate) mod stored;
 mod texts;
 pub(crate) mod uses;
 
+pub(crate) use caller::Caller;
 use std::collections::BTreeMap;
 use tables::Value;
 

@@ -214,6 +214,10 @@ impl Parsed {
         Parsed { postgres: Some(postgres), programs: self.programs.clone(), ..self.uncached() }
     }
 
+    pub(crate) fn files(&self) -> Option<&dyn Files> {
+        self.files.as_deref()
+    }
+
     /// Returns the same statement for one run that may read these files.
     pub fn with_files(&self, files: Arc<dyn Files>) -> Parsed {
         // A materialized view keeps its query, as other views do.

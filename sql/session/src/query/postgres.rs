@@ -122,7 +122,12 @@ impl Parsed {
                 matches!(command, SchemaCommand::ShowJobs | SchemaCommand::CancelJob(_))
             }
             Ast::Session(command) => {
-                matches!(command, SessionCommand::ShowVariable(_) | SessionCommand::ShowTimeout)
+                matches!(
+                    command,
+                    SessionCommand::ShowVariable(_)
+                        | SessionCommand::ShowTimeout
+                        | SessionCommand::ShowTimeZone
+                )
             }
             Ast::Batch(_)
             | Ast::Database(_)

@@ -61,6 +61,7 @@ pub(crate) struct StatementContext<'o> {
     pub(crate) verifies_reads: bool,
     pub(crate) params: &'o Params,
     pub(crate) connection: Option<&'o Arc<State>>,
+    pub(crate) caller: &'o Arc<super::Caller>,
     /// The rows that the statement's steps have left, by their names (G7).
     pub(crate) steps: &'o [(&'o str, Vec<Row>)],
     pub(crate) is_measured: bool,
@@ -198,7 +199,8 @@ impl Program {
             ))
             .await?;
         }
-        let connection = connection.map(|state| state.clone() as _);
+        let client = || context.caller.connection(catalog);
+        let connection = Some(connection.map_or_else(client, |state| state.clone()));
         let inputs = Inputs { connection, ..inputs };
         let plan = match &self.others {
             Some(others) => {

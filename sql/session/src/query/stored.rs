@@ -208,7 +208,7 @@ impl Stored {
             columns.iter().chain(texts.iter().filter_map(|text| text.target)),
         );
         let bound = without_tables(&catalog, zone.as_ref(), &NO_PARAMS, |environment| {
-            bind::over_rows(environment, &given, &[], &values)
+            bind::formulas(environment, &given, &[], &values)
         });
         // A position would refer to the stored text, and not to the statement.
         let (bound, used) = bound.map_err(|error| with_signatures(error).without_position())?;

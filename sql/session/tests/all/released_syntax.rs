@@ -155,7 +155,7 @@ fn changes() {
         "DELETE t WHERE true" => "delete t None if true",
         "DELETE FROM t x WHERE x.a IN (1)" => "delete t Some(\"x\") if x.a IN (1)",
         "DELETE FROM t" =>
-            "Syntax: expected WHERE, found the end of the statement\nHint: DELETE needs a WHERE clause; WHERE true means every row",
+            "Syntax: expected WHERE, found the end of the statement\nHint: for every row, write DELETE FROM t WHERE true",
         "INSERT INTO t VALUES 1" =>
             "Syntax: expected `(` and a row, found `1`\n  INSERT INTO t VALUES 1\n                       ^",
     );

@@ -717,6 +717,7 @@ impl Definition {
     fn needs_level_8(&self) -> bool {
         self.all_formulas().any(|formula| has_mark_8(&formula.text))
             || self.columns.iter().any(|column| column.has_collation_c && column.has_all_letters)
+            || self.columns.iter().any(|of| of.declared.is_none() && of.data_type.holds_time())
     }
 
     /// Whether a program below level 6 would write, change or dump the table wrongly.

@@ -325,7 +325,10 @@ fn fits(found: &Type, expected: &Type) -> bool {
                 | (Type::Array(Element::Interval), Type::Array(Element::String(_)))
         )
         || matches!((found, expected), (Type::Int64, Type::Float64 | Type::Float32 | Type::Numeric))
-        || matches!((found, expected), (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid))
+        || matches!(
+            (found, expected),
+            (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid | Type::Time)
+        )
 }
 
 /// See [`Rules::key_inputs`].

@@ -159,7 +159,7 @@ impl Catalog {
     }
 
     /// One of the stored tables that temporary ones hide.
-    pub(crate) fn any_hidden(&self) -> Option<&Arc<Table>> {
+    pub fn any_hidden(&self) -> Option<&Arc<Table>> {
         self.tables.hidden.values().next()
     }
 

@@ -305,7 +305,7 @@ pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
     let (length, max) = match data_type {
         Type::String(Some(length)) => (length, STRING_CHARS_MAX),
         Type::Bytes(Some(length)) => (length, BYTES_MAX),
-        Type::Struct | Type::Interval | Type::Decimal | Type::Time if column.declared.is_none() => {
+        Type::Struct | Type::Interval | Type::Decimal if column.declared.is_none() => {
             let message = format!("column `{}` cannot have type {}", column.name, column.data_type);
             return Err(Error::schema(message));
         }

@@ -413,13 +413,16 @@ impl Retryable for Error {
 pub fn nearest<'a>(written: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let written = written.to_lowercase();
     let length = written.chars().count();
-    let limit = 1 + length / 4;
+    let limit = ((length + 1) / 4).max(1);
     candidates
         // Filter by length first. The distance is at least the difference in length, and is slow to
         // compute for a long name.
         .filter(|candidate| candidate.chars().count().abs_diff(length) <= limit)
-        .map(|candidate| (strsim::levenshtein(&written, &candidate.to_lowercase()), candidate))
-        .filter(|(distance, _)| *distance <= limit)
+        .map(|candidate| (candidate.to_lowercase(), candidate))
+        // One edit turns a short word into many others.
+        .filter(|(lower, _)| length > 4 || lower.chars().next() == written.chars().next())
+        .map(|(lower, candidate)| (strsim::osa_distance(&written, &lower), candidate))
+        .filter(|(distance, _)| *distance <= limit && *distance < length)
         .min()
         .map(|(_, candidate)| candidate)
 }
@@ -442,5 +445,8 @@ mod tests {
         assert_eq!(nearest("flihgts", names.into_iter()), None.or(Some("flights")));
         assert_eq!(nearest("FLIGHT", names.into_iter()), Some("flights"));
         assert_eq!(nearest("weather", names.into_iter()), None);
+        for unrelated in ["year", "hour", "mean", "y"] {
+            assert_eq!(nearest(unrelated, ["LEAD", "CORR", "lean", "x"].into_iter()), None);
+        }
     }
 }

@@ -113,7 +113,7 @@ impl Migration {
         let hidden = self.timeline.last().any_hidden().filter(|_| self.has_turn);
         let Some(name) = hidden.map(|table| table.name()) else { return Ok(()) };
         Err(Error::unsupported(format!(
-            "a transaction cannot change the stored schema while a temporary table hides `{name}`"
+            "the stored schema cannot change while a temporary table hides `{name}`"
         ))
         .with_hint("give the temporary table another name"))
     }

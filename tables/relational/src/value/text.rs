@@ -346,12 +346,15 @@ fn parse_element(json: Json, expected: &Type) -> Result<Value> {
     }
 }
 
-/// Reads a time of day, such as `13:05:00.25`, as microseconds.
+/// Reads a time of day, such as `8:30` or `13:05:00.25`, as microseconds.
 pub(super) fn parse_time(text: &str) -> Option<i64> {
     if text == "24:00:00" {
         return Some(86_400_000_000);
     }
-    (NaiveTime::parse_from_str(text, "%H:%M:%S%.f").ok()? - NaiveTime::MIN).num_microseconds()
+    let read = |format| NaiveTime::parse_from_str(text, format).ok();
+    // `chrono` also reads a leap second, which would be a time of the next minute.
+    let time = read("%H:%M:%S%.f").or_else(|| read("%H:%M"));
+    (time.filter(|time| time.nanosecond() < 1_000_000_000)? - NaiveTime::MIN).num_microseconds()
 }
 
 /// Parses 32 hexadecimal digits. A single hyphen may appear between any two digits, which is more

@@ -105,6 +105,11 @@ impl From<Element> for Type {
 }
 
 impl Type {
+    /// Whether this is `TIME`, or an array of it.
+    pub(crate) fn holds_time(self) -> bool {
+        matches!(self, Type::Time | Type::Array(Element::Time))
+    }
+
     /// Whether two types have the same values, except for their lengths.
     pub fn same_kind(&self, other: &Type) -> bool {
         match (&self.stored(), &other.stored()) {

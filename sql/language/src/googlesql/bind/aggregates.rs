@@ -30,5 +30,12 @@ pub fn aggregate(
     {
         return Err(misuse(name, &operands));
     }
+    // No signature names the type TIME.
+    if let ("MIN" | "MAX", [time]) = (name, &operands[..])
+        && time.expr.data_type.is_time_of_day()
+    {
+        let function = declaration.aggregate[0].function;
+        return Ok((function, vec![time.expr.clone()], time.expr.data_type.clone()));
+    }
     resolve(name, declaration.aggregate, legacy::adapted(declaration.name, operands), zone)
 }

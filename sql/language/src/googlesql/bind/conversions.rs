@@ -5,7 +5,7 @@
 //! | INT64, NUMERIC | NUMERIC |
 //! | other numbers of different types | FLOAT64 |
 //! | a number literal and NUMERIC or FLOAT32 | the type of the other operand |
-//! | a string literal or parameter, and BYTES, DATE, TIMESTAMP or UUID | the type of the other operand |
+//! | a string literal or parameter, and BYTES, DATE, TIME, TIMESTAMP or UUID | the type of the other operand |
 //! | DATE, TIMESTAMP | TIMESTAMP |
 //! | two arrays, or two STRUCTs | the common types of their parts |
 //!
@@ -183,7 +183,8 @@ fn reads_text(from: &Type, to: &Type) -> bool {
         (Type::Array(from), Type::Array(to)) => reads_text(from, to),
         _ => {
             *from == Type::String
-                && matches!(to, Type::Date | Type::Timestamp | Type::Uuid | Type::Bytes)
+                && (matches!(to, Type::Date | Type::Timestamp | Type::Uuid | Type::Bytes)
+                    || to.is_time_of_day())
         }
     }
 }

@@ -11,11 +11,16 @@ use crate::syntax::aggregates::is_aggregate;
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
+use scalar::postgres::session::CURRENT_USER;
 use sqlparser::ast::{self, FunctionArguments};
 use tables::{Error, Result};
 
 /// The functions that may be called without parentheses.
 const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
+
+fn is_user(name: &str) -> bool {
+    name.eq_ignore_ascii_case("CURRENT_USER")
+}
 
 impl Binder<'_> {
     pub(crate) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
@@ -44,6 +49,19 @@ impl Binder<'_> {
             {
                 self.refuse_if_strict("LOCALTIMESTAMP", "write CURRENT_TIMESTAMP()")?;
                 syntax::bind(self, &forms::call("CURRENT_TIMESTAMP", Vec::new()))
+            }
+            E::Identifier(name)
+                if is_user(&name.value)
+                    && name.quote_style.is_none()
+                    && self.find(std::slice::from_ref(name))?.is_none() =>
+            {
+                self.user()
+            }
+            E::Function(call)
+                if is_user(&call.name.to_string())
+                    && super::time::positional(call).is_some_and(|all| all.is_empty()) =>
+            {
+                self.user()
             }
             E::Identifier(name) => {
                 let is_function =
@@ -96,6 +114,14 @@ impl Binder<'_> {
                 None => syntax::bind(self, expr),
             },
         }
+    }
+
+    fn user(&self) -> Result<Operand> {
+        if self.is_in_formula {
+            return Err(not_allowed("CURRENT_USER is not allowed in an expression of the schema"));
+        }
+        self.refuse_if_strict("CURRENT_USER", "pass the name as a parameter")?;
+        Ok(Expr::call(&CURRENT_USER, Vec::new(), Type::String).into())
     }
 
     fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {

@@ -109,7 +109,7 @@ fn patterns<F>(
 }
 
 /// The error for a name that no function has.
-fn unknown(name: &str) -> Error {
+pub(crate) fn unknown(name: &str) -> Error {
     let written = name.to_lowercase();
     let message = format!("function `{written}` does not exist");
     let error = Error::new(Code::UnknownFunction, message).with_object("function", &written);

@@ -1,8 +1,9 @@
-//! GoogleSQL's functions in `FROM`: `UNNEST`, `generate_series` and `GRAPH_TABLE`.
+//! GoogleSQL's functions in `FROM`: `UNNEST`, `generate_series`, `range` and `GRAPH_TABLE`.
 
+use crate::bind::files::READERS;
 use crate::bind::from::{Source, element_type, marked_name, name_of};
 use crate::bind::scope::{Level, Named};
-use crate::bind::series::SERIES;
+use crate::bind::series::{RANGE, SERIES};
 use crate::bind::{Binder, Operand, Output, Relation, refusal};
 use crate::googlesql::bind::signature;
 use crate::googlesql::parse::suggestions::FROM_FILE;
@@ -30,10 +31,12 @@ impl Binder<'_> {
                 ..
             }
             | TableFactor::Function { name, alias, args, with_ordinality: false, .. }
-                if marked_name(name).eq_ignore_ascii_case(SERIES) =>
+                if let Some(function) = [SERIES, RANGE]
+                    .into_iter()
+                    .find(|own| marked_name(name).eq_ignore_ascii_case(own)) =>
             {
-                let bind =
-                    |binder: &mut Self| binder.series(args, name_of(alias).unwrap_or(SERIES));
+                let name = name_of(alias).unwrap_or(function);
+                let bind = |binder: &mut Self| binder.series(function, args, name);
                 let (mut source, _) = self.within(Level::of(left.concat()), bind)?;
                 alias
                     .iter()
@@ -56,6 +59,7 @@ impl Binder<'_> {
                 let offset = with_offset.then_some(offset);
                 self.unnest(array, alias, offset, *with_ordinality)
             }
+            TableFactor::Pivot { .. } | TableFactor::Unpivot { .. } => self.pivoted(factor, left),
             factor => Err(refused_table(factor)),
         }
     }
@@ -107,12 +111,7 @@ fn refused_table(factor: &TableFactor) -> Error {
         TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
             let error = refusal(&format!("the table function {name}"));
             match name.to_string().to_lowercase() {
-                name if ["read_csv", "read_json", "read_parquet", "read_xlsx"]
-                    .iter()
-                    .any(|prefix| name.starts_with(prefix)) =>
-                {
-                    error.with_hint(FROM_FILE)
-                }
+                name if READERS.contains(&&name[..]) => error.with_hint(FROM_FILE),
                 name if name.starts_with("read_") => error.with_hint(
                     "read a change stream with `meridian watch`, or through the Cloud Spanner API",
                 ),
@@ -122,8 +121,6 @@ fn refused_table(factor: &TableFactor) -> Error {
                 _ => error,
             }
         }
-        TableFactor::Pivot { .. } => refusal("PIVOT"),
-        TableFactor::Unpivot { .. } => refusal("UNPIVOT"),
         _ => refusal("this kind of table"),
     }
 }

@@ -31,6 +31,8 @@ pub(super) fn admitted(name: &str, operand: Operand) -> Result<Operand> {
     match &operand.expr.data_type {
         _ if name.starts_with("ARRAY") || OF_ARRAYS.contains(&name) => Ok(operand),
         Type::Float32 => Ok(converted(operand, &Type::Float64)),
+        of if of.is_time_of_day() && name == "CONCAT_WS" => cast(operand, &Type::String, false),
+        of if of.is_time_of_day() => Err(Error::type_error(format!("{name} does not accept TIME"))),
         Type::Numeric | Type::Uuid if name == "CONCAT_WS" => cast(operand, &Type::String, false),
         Type::Numeric if matches!(name, "DEGREES" | "RADIANS" | "TO_TIMESTAMP") => {
             cast(operand, &Type::Float64, false)

@@ -1,13 +1,15 @@
 //! Functions that are other spellings of GoogleSQL.
 
-use crate::googlesql::parse;
+use crate::googlesql::bind::signature::unknown;
+use crate::googlesql::parse::{self, hints};
 use crate::syntax::walk;
-use sqlparser::ast::Expr;
+use sqlparser::ast::{Expr, Function, FunctionArguments};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use tables::Result;
 
 /// The name of a function, its number of arguments, and its meaning for the arguments `a`, `b`, `c`.
+#[rustfmt::skip]
 const MACROS: &[(&str, usize, &str)] = &[
     ("ARRAY_TO_JSON", 1, "TO_JSON(a)"),
     ("BTRIM", 1, "TRIM(a, ' ')"),
@@ -24,6 +26,23 @@ const MACROS: &[(&str, usize, &str)] = &[
     ("TODAY", 0, "CURRENT_DATE('UTC')"),
     ("UUID", 0, "GENERATE_UUID()"),
     ("VERSION", 0, concat!("'Meridian ", env!("CARGO_PKG_VERSION"), "'")),
+    // Other databases agree on the meaning of these names.
+    ("ARG_MAX", 2, "ANY_VALUE(a HAVING MAX b) FILTER (WHERE a IS NOT NULL)"),
+    ("ARG_MIN", 2, "ANY_VALUE(a HAVING MIN b) FILTER (WHERE a IS NOT NULL)"),
+    ("COUNT_IF", 1, "COUNTIF(a)"),
+    ("DAY", 1, "EXTRACT(DAY FROM a)"),
+    ("DAYOFMONTH", 1, "EXTRACT(DAY FROM a)"),
+    ("DAYOFYEAR", 1, "EXTRACT(DAYOFYEAR FROM a)"),
+    ("HOUR", 1, "EXTRACT(HOUR FROM a)"),
+    ("ISODOW", 1, "EXTRACT(ISODOW FROM a)"),
+    ("ISOYEAR", 1, "EXTRACT(ISOYEAR FROM a)"),
+    ("LAST_DAY", 1, "DATE_SUB(DATE_ADD(DATE_TRUNC(DATE(a), MONTH), INTERVAL 1 MONTH), INTERVAL 1 DAY)"),
+    ("MINUTE", 1, "EXTRACT(MINUTE FROM a)"),
+    ("MONTH", 1, "EXTRACT(MONTH FROM a)"),
+    ("QUARTER", 1, "EXTRACT(QUARTER FROM a)"),
+    ("SECOND", 1, "EXTRACT(SECOND FROM a)"),
+    ("WEEKOFYEAR", 1, "EXTRACT(ISOWEEK FROM a)"),
+    ("YEAR", 1, "EXTRACT(YEAR FROM a)"),
     // Earlier plans showed these names, and a statement could write them in backticks.
     ("$<<", 2, "a << b"),
     ("$>>", 2, "a >> b"),
@@ -51,10 +70,52 @@ const MACROS: &[(&str, usize, &str)] = &[
     ("$TEXT", 1, "CONCAT(a)"),
 ];
 
+/// Functions whose meaning differs between databases: the most likely one, and what it implies.
+const AMBIGUOUS: &[(&str, usize, &str, &str)] = &[
+    ("DAYOFWEEK", 1, "EXTRACT(DAYOFWEEK FROM a)", "which is 1 for Sunday"),
+    ("WEEKDAY", 1, "EXTRACT(ISODOW FROM a)", "which is 1 for Monday"),
+    ("WEEK", 1, "EXTRACT(ISOWEEK FROM a)", "whose weeks begin on Monday"),
+    ("MILLISECOND", 1, "EXTRACT(MILLISECOND FROM a)", "which is below 1000"),
+    ("MICROSECOND", 1, "EXTRACT(MICROSECOND FROM a)", "which is below 1000000"),
+    ("DATEDIFF", 2, "DATE_DIFF(a, b, DAY)", "which subtracts the second date"),
+    ("MAX_BY", 2, "ANY_VALUE(a HAVING MAX b)", "which can be NULL"),
+    ("MIN_BY", 2, "ANY_VALUE(a HAVING MIN b)", "which can be NULL"),
+    ("REGEXP_MATCHES", 2, "REGEXP_CONTAINS(a, b)", "which is a condition"),
+    ("GROUP_CONCAT", 1, "STRING_AGG(a, ',')", "which skips NULL"),
+    ("GROUP_CONCAT", 2, "STRING_AGG(a, b)", "which skips NULL"),
+    ("LIST", 1, "ARRAY_AGG(a)", "which keeps NULL"),
+    ("STRING_SPLIT", 2, "SPLIT(a, b)", "whose first element is [OFFSET(0)]"),
+];
+
 /// Returns the expression that a call stands for, if it is a macro.
-pub(super) fn expand(name: &str, arguments: &[&Expr]) -> Result<Option<Expr>> {
-    let Some(meaning) = meaning(name, arguments.len()) else { return Ok(None) };
-    let mut expanded = parse::generated(&meaning)?;
+///
+/// # Errors
+/// The function has several meanings. The hint has the call in GoogleSQL.
+pub(super) fn expand(name: &str, call: &Function, arguments: &[&Expr]) -> Result<Option<Expr>> {
+    let count = arguments.len();
+    let filled =
+        |meaning: &str, arguments| filled(meaning, arguments).map(|of| with_clauses(of, call));
+    if let Some((.., meant, note)) = AMBIGUOUS.iter().find(|own| (own.0, own.1) == (name, count)) {
+        let meant = hints::unmarked(&filled(meant, arguments)?.to_string());
+        return Err(unknown(name).with_hint(format!("write {meant}, {note}")));
+    }
+    meaning(name, count).map(|meaning| filled(&meaning, arguments)).transpose()
+}
+
+/// Passes on `DISTINCT` and `ORDER BY`.
+fn with_clauses(mut meant: Expr, call: &Function) -> Expr {
+    if let Expr::Function(Function { args: FunctionArguments::List(to), .. }) = &mut meant
+        && let FunctionArguments::List(from) = &call.args
+    {
+        to.duplicate_treatment = from.duplicate_treatment;
+        to.clauses.extend(from.clauses.iter().cloned());
+    }
+    meant
+}
+
+/// Parses an expression, and puts the arguments in the places of `a`, `b` and `c`.
+pub(in crate::googlesql) fn filled(meaning: &str, arguments: &[&Expr]) -> Result<Expr> {
+    let mut expanded = parse::generated(meaning)?;
     // Operands are visited before their operator, so the visitor does not enter an argument.
     let ControlFlow::Continue(()) = walk::expressions_mut(&mut expanded, |part| {
         if let Expr::Identifier(name) = part
@@ -64,7 +125,7 @@ pub(super) fn expand(name: &str, arguments: &[&Expr]) -> Result<Option<Expr>> {
         }
         ControlFlow::<Infallible>::Continue(())
     });
-    Ok(Some(expanded))
+    Ok(expanded)
 }
 
 fn meaning(name: &str, count: usize) -> Option<String> {

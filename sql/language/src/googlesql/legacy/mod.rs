@@ -11,6 +11,7 @@ mod macros;
 mod names;
 mod time;
 
+pub(super) use macros::filled;
 pub(crate) use names::without_names;
 pub(crate) use time::zoned;
 pub(super) use time::{dated, part_named};
@@ -19,7 +20,7 @@ use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::bind::signature::{self, misuse};
 use crate::googlesql::bind::standard;
-use crate::googlesql::bind::time::operands;
+use crate::googlesql::bind::time::{operands, usual};
 use conversions::{converted, union};
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{self, Binding};
@@ -72,10 +73,10 @@ pub(super) fn special(
     call: &ast::Function,
 ) -> Result<Option<Operand>> {
     let Some(written) = arguments(call) else { return Ok(None) };
-    if let Some(expanded) = macros::expand(name, &written)? {
+    if let Some(expanded) = macros::expand(name, call, &written)? {
         return binder.expr(&expanded).map(Some);
     }
-    let Some(name) = main_name(name) else { return Ok(None) };
+    let Some(name) = main_name(name) else { return usual::call(binder, name, &written) };
     let mut operands = operands(binder, &written)?;
     if name == "GENERATE_SERIES" {
         standard::widen_dates(binder, &mut operands)?;

@@ -45,7 +45,11 @@ pub use tables::write::InsertKind;
 pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let mut kind = InsertKind::Insert;
-    if parser.parse_keyword(Keyword::OR) {
+    // With values for all columns, a replacement is the same as an update.
+    let replaces = parser.parse_keywords(&[Keyword::OR, Keyword::REPLACE]);
+    if replaces {
+        kind = InsertKind::OrUpdate;
+    } else if parser.parse_keyword(Keyword::OR) {
         kind = match parser.parse_one_of_keywords(&[Keyword::UPDATE, Keyword::IGNORE]) {
             Some(Keyword::UPDATE) => InsertKind::OrUpdate,
             Some(_) => InsertKind::OrIgnore,
@@ -75,6 +79,10 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
         Token::LParen if !is_query(&parser.peek_nth_token(1).token) => Some(columns(parser)?),
         _ => None,
     };
+    if replaces {
+        clauses.replaces = true;
+        clauses.foreign = Some(("INSERT OR REPLACE", "write INSERT OR UPDATE"));
+    }
     let source = if parser.parse_keyword(Keyword::VALUES) {
         InsertSource::Values(rows(parser)?)
     } else if columns.is_none() && parser.parse_keywords(&[Keyword::DEFAULT, Keyword::VALUES]) {

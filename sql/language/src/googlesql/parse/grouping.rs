@@ -5,6 +5,7 @@
 //! | `~a * b`, `~~a` | `(~a) * b`, `~(~a)` |
 //! | `NOT EXISTS (…) IS NULL` | `NOT (EXISTS (…) IS NULL)` |
 //! | `((SELECT …) UNION ALL …)` | a subquery |
+//! | `GROUPING SETS (a, GROUPING SETS (b, ()))` | sets inside sets |
 //! | `x IN ((SELECT …), y)` | a list |
 //! | `EXTRACT(DAY FROM a + b AT TIME ZONE z)` | `(a + b) AT TIME ZONE z` |
 
@@ -22,6 +23,12 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Option<Parsed> {
     let parse = match (first, keyword_of(first)) {
         (Token::Tilde | Token::DoubleTilde, _) => complement,
         (_, Keyword::NOT) if keyword_of(second) == Keyword::EXISTS => not_exists,
+        (_, Keyword::GROUPING)
+            if keyword_of(second) == Keyword::SETS
+                && parser.peek_nth_token_ref(2).token == Token::LParen =>
+        {
+            inner_sets
+        }
         (_, Keyword::EXTRACT) if *second == Token::LParen => extract,
         (Token::LParen, _) if keyword_of(second) == Keyword::FROM => subquery,
         (Token::LParen, _) if after_parentheses(parser, 1).is_some_and(continues_query) => subquery,
@@ -80,6 +87,23 @@ fn subquery(parser: &mut Parser<'_>) -> Parsed {
     let query = parser.parse_query()?;
     parser.expect_token(&Token::RParen)?;
     Ok(Expr::Subquery(query))
+}
+
+fn inner_sets(parser: &mut Parser<'_>) -> Parsed {
+    parser.expect_keywords(&[Keyword::GROUPING, Keyword::SETS])?;
+    parser.expect_token(&Token::LParen)?;
+    let sets = parser.parse_comma_separated(|parser| {
+        if parser.consume_tokens(&[Token::LParen, Token::RParen]) {
+            return Ok(Vec::new());
+        }
+        Ok(match parser.parse_expr()? {
+            Expr::Tuple(keys) => keys,
+            Expr::Nested(key) => vec![*key],
+            key => vec![key],
+        })
+    })?;
+    parser.expect_token(&Token::RParen)?;
+    Ok(Expr::GroupingSets(sets))
 }
 
 fn complement(parser: &mut Parser<'_>) -> Parsed {

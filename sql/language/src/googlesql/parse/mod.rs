@@ -131,9 +131,16 @@ fn whole_statement(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::Stateme
     }
     let mut parser = parser_for(tokens);
     let parsed = statement(&mut parser).and_then(|ast| expect_end(&parser).map(|()| ast));
-    let mut statement = parsed.map_err(|error| suggestions::explain(error, sql))?;
+    let mut statement = parsed.map_err(|error| suggestions::explain(error, sql, is_valid))?;
     complete(&mut statement)?;
     Ok((statement, hints))
+}
+
+fn is_valid(sql: &str) -> bool {
+    tokens_of(sql, false).is_ok_and(|(tokens, _)| {
+        let mut parser = parser_for(tokens);
+        statement(&mut parser).is_ok() && expect_end(&parser).is_ok()
+    })
 }
 
 /// Parses an expression that is not part of the user's text, and therefore has no positions.

@@ -166,6 +166,11 @@ pub(super) fn show(parser: &mut Parser<'_>) -> Result<Ast> {
     if !parser.parse_keyword(Keyword::SHOW) {
         parser.next_token();
         let _ = parser.parse_keyword(Keyword::TABLE);
+        let next = parser.peek_token();
+        if let Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) = next.token {
+            parser.next_token();
+            return Ok(Ast::Show(Show::Columns(Name { text, position: position(next.span) })));
+        }
         return Ok(Ast::Show(Show::Columns(Name::parse(parser)?)));
     }
     if parser.parse_keyword(Keyword::TABLES) {
@@ -193,6 +198,9 @@ pub(super) fn show(parser: &mut Parser<'_>) -> Result<Ast> {
     if eat(parser, "RANGES") {
         let from = parser.parse_keyword(Keyword::FROM).then(|| Name::parse(parser)).transpose()?;
         return Ok(Ast::Placement(PlacementCommand::ShowRanges(from)));
+    }
+    if eat(parser, "TIMEZONE") || super::ddl::eat_all(parser, "TIME ZONE") {
+        return Ok(Ast::Session(SessionCommand::ShowTimeZone));
     }
     if word(parser).as_deref() == Some("VARIABLE") {
         parser.next_token();

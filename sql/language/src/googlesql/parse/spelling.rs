@@ -248,13 +248,15 @@ fn remove_join_methods(tokens: &mut Vec<TokenWithSpan>) {
 
 /// Turns `sqlparser` keywords into plain words where GoogleSQL treats them as names.
 fn mark_names(tokens: &mut [TokenWithSpan]) {
-    let mut before: Option<usize> = None;
+    let (mut before, qualifiers): (Option<usize>, _) = (None, join_words_as_tables(tokens));
     for index in 0..tokens.len() {
         if is_blank(&tokens[index]) {
             continue;
         }
         let keyword = keyword_of(&tokens[index].token);
         if keyword != Keyword::NoKeyword
+            && !before
+                .is_some_and(|at| is_kind_of_join(&tokens[at].token, &tokens[index..], &qualifiers))
             && (before.is_some_and(|at| {
                 stands_for_name(keyword, &tokens[at].token, &tokens[index + 1..])
             }) || keyword == Keyword::WITH && variables::follow(&tokens[index + 1..]))
@@ -264,6 +266,47 @@ fn mark_names(tokens: &mut [TokenWithSpan]) {
         }
         before = Some(index);
     }
+}
+
+/// The words of other databases that stand before `JOIN`, and that GoogleSQL takes for an alias.
+const JOIN_WORDS: [Keyword; 3] = [Keyword::ANTI, Keyword::SEMI, Keyword::ASOF];
+
+/// Those of [`JOIN_WORDS`] that qualify a name in a statement, as in `anti.id`.
+fn join_words_as_tables(tokens: &[TokenWithSpan]) -> Vec<Keyword> {
+    let words = tokens.iter().enumerate().map(|(index, word)| (index, keyword_of(&word.token)));
+    let is_name = |(index, word): &(usize, Keyword)| {
+        let next = || tokens[index + 1..].iter().find(|next| !is_blank(next));
+        JOIN_WORDS.contains(word) && next().is_some_and(|next| next.token == Token::Period)
+    };
+    let mut names = Vec::from_iter(words.filter(is_name).map(|(_, word)| word));
+    names.sort();
+    names.dedup();
+    names
+}
+
+/// Whether the first of `rest` says how a table is joined. An alias that nothing uses would turn
+/// `a ANTI JOIN b` into an inner join.
+fn is_kind_of_join(before: &Token, rest: &[TokenWithSpan], names: &[Keyword]) -> bool {
+    use Keyword as K;
+    let word = keyword_of(&rest[0].token);
+    JOIN_WORDS.contains(&word)
+        && !names.contains(&word)
+        && rest[1..].iter().find(|next| !is_blank(next)).is_some_and(|next| is(&next.token, "JOIN"))
+        && !matches!(
+            keyword_of(before),
+            K::AS | K::FROM | K::JOIN | K::ON | K::AND | K::OR | K::NOT | K::LIKE
+        )
+        && matches!(
+            before,
+            Token::Word(_)
+                | Token::Number(..)
+                | Token::Placeholder(_)
+                | Token::RParen
+                | Token::RBrace
+                | Token::RBracket
+                | Token::SingleQuotedString(_)
+                | Token::DoubleQuotedString(_)
+        )
 }
 
 /// Whether `keyword` is used as a name, given the token `before` it and the tokens after it

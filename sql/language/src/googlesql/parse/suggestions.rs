@@ -22,12 +22,13 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
     ("", "INTERVAL '", "add a unit: INTERVAL '1 day' or INTERVAL 1 DAY"),
     ("", "GRAPH_TABLE", GRAPHS),
+    ("", "/ /", "write DIV(a, b) for a whole quotient"),
     ("", "( MODEL *", "models are not supported"),
     ("BEGIN", "ISOLATION LEVEL *", "the levels are SERIALIZABLE, which is the default, and REPEATABLE READ"),
     ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
     ("CLOSE", "", "write COMMIT"),
     ("COMMENT", "", "the schema stores no comments; write -- and a comment in your script"),
-    ("COPY", "", "write \\copy TABLE from FILE or \\copy TABLE to FILE at the prompt"),
+    ("COPY", "", "only meridian sql runs COPY in GoogleSQL, because it has the files"),
     ("CREATE TEMP", "CREATE TEMP", TEMPORARY),
     ("CREATE TEMPORARY", "CREATE TEMPORARY", TEMPORARY),
     ("CREATE TABLE", "WITH NO DATA", "write LIMIT 0"),
@@ -35,6 +36,8 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
     ("MATCH", "", GRAPHS),
     ("MERGE", "", UPSERT),
+    ("PIVOT", "", "write SELECT * FROM name PIVOT (SUM(amount) FOR year IN (2023, 2024))"),
+    ("UNPIVOT", "", "write SELECT * FROM name UNPIVOT (amount FOR month IN (jan, feb))"),
     ("REPLACE", "", UPSERT),
     ("UPSERT", "", UPSERT),
     ("SET TIME ZONE", "", TIME_ZONE),
@@ -51,16 +54,50 @@ const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/P
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";
 const UPSERT: &str = "write INSERT OR UPDATE INTO …, or INSERT … ON CONFLICT (key) DO UPDATE SET …";
 
+/// The first words of a statement, their spelling here, an ending, and what the result means.
+#[rustfmt::skip]
+const RESPELLINGS: &[(&str, &str, &str, &str)] = &[
+    ("DELETE", "DELETE", " WHERE true", "for every row"),
+    ("UPDATE", "UPDATE", " WHERE true", "for every row"),
+    ("REPLACE", "INSERT OR UPDATE", "", KEEPS),
+    ("UPSERT", "INSERT OR UPDATE", "", KEEPS),
+];
+const KEEPS: &str = "to keep the other columns of a row that exists";
+/// A longer statement is not repeated in a hint.
+const RESPELLED_MAX: usize = 300;
+
+/// The user's statement in a spelling that `is_valid`, if a known change gives one.
+fn respelled(sql: &str, parts: &[Part], is_valid: fn(&str) -> bool) -> Option<String> {
+    let last = parts.iter().rfind(|part| &sql[part.range.clone()] != ";");
+    let end = last.filter(|_| sql.len() <= RESPELLED_MAX)?.range.end;
+    RESPELLINGS.iter().find_map(|(written, meant, ending, meaning)| {
+        let mut start = 0;
+        for (index, word) in written.split(' ').enumerate() {
+            start = parts.get(index).filter(|part| is_word(sql, part, word))?.range.end;
+        }
+        let statement = format!("{meant}{}{ending}", &sql[start..end]);
+        is_valid(&statement).then(|| format!("{meaning}, write {statement}"))
+    })
+}
+
 /// Gives the error of a statement that cannot be parsed the hint for a spelling that it has.
-pub(super) fn explain(error: Error, sql: &str) -> Error {
+pub(super) fn explain(error: Error, sql: &str, is_valid: fn(&str) -> bool) -> Error {
     let mut parts = parts(sql);
     parts.retain(|part| part.kind != PartKind::Comment);
+    if let Some(hint) = respelled(sql, &parts, is_valid) {
+        return error.with_hint(hint);
+    }
     let has_at = |index: usize, words: &str| {
         words
             .split_whitespace()
             .zip(index..)
             .all(|(word, index)| parts.get(index).is_some_and(|part| is_word(sql, part, word)))
     };
+    if (0..parts.len()).any(|index| has_at(index, "ASOF JOIN")) {
+        return Error::unsupported("ASOF JOIN is not supported").with_hint(
+            "join the rows, and keep the nearest with QUALIFY ROW_NUMBER() OVER (…) = 1",
+        );
+    }
     let offset = error.position().map_or(sql.len(), |position| offset_of(sql, position));
     let place = parts.partition_point(|part| part.range.end <= offset);
     let is_near = |words: &str| {
@@ -100,7 +137,7 @@ pub(super) fn statement_like(word: &str) -> String {
 /// The column type that resembles a type which Meridian lacks. `name` is in upper case.
 pub(super) fn type_like(name: &str) -> Option<&'static str> {
     Some(match name {
-        "CLOB" | "TIME" => "STRING(MAX)",
+        "CLOB" => "STRING(MAX)",
         "INT32" => "INT64",
         "BIGNUMERIC" | "HUGEINT" | "MONEY" | "NUMBER" => "NUMERIC",
         "BINARY" => "BYTES(MAX)",

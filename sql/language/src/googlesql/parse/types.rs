@@ -12,7 +12,7 @@ use tables::change::{Clauses, ColumnDefinition};
 use tables::{Code, Error, Precision, Type};
 
 const TYPES: &str = "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), BYTES(n|MAX), \
-    JSON, UUID, DATE, TIMESTAMP, TOKENLIST and ARRAY<…>";
+    JSON, UUID, DATE, TIME, TIMESTAMP, TOKENLIST and ARRAY<…>";
 
 const SERIALS: [&str; 6] = ["SERIAL", "SMALLSERIAL", "BIGSERIAL", "SERIAL2", "SERIAL4", "SERIAL8"];
 
@@ -30,6 +30,7 @@ pub(crate) fn usual_type(name: &str) -> Option<Type> {
         "DATETIME" | "TIMESTAMPTZ" => Type::Timestamp,
         "BYTEA" | "BLOB" | "VARBINARY" => Type::Bytes(None),
         "JSONB" => Type::Json,
+        "TIME" => Type::Time,
         _ => return None,
     })
 }
@@ -97,7 +98,8 @@ fn named(
         _ => {
             let parsed = usual_type(&name).ok_or_else(|| located(unknown(&name)))?;
             let parsed = sized(parser, &name, parsed)?;
-            extra.note_extension(&format!("the type {name}"), &format!("write {parsed}"));
+            let own = if parsed == Type::Time { Type::String(None) } else { parsed };
+            extra.note_extension(&format!("the type {name}"), &format!("write {own}"));
             parsed
         }
     };
@@ -117,6 +119,8 @@ fn named(
 fn sized(parser: &mut Parser<'_>, name: &str, parsed: Type) -> Result<Type> {
     if name == "DOUBLE" {
         eat(parser, "PRECISION");
+    } else if name == "TIME" {
+        eat_all(parser, "WITHOUT TIME ZONE");
     }
     let is_fixed = matches!(name, "CHAR" | "CHARACTER") && !eat(parser, "VARYING");
     let has_size = parser.peek_token().token == Token::LParen;

@@ -343,6 +343,9 @@ fn check_select(select: &Select) -> Result<()> {
 fn check_item(item: &SelectItem) -> Result<()> {
     match item {
         SelectItem::ExprWithAlias { alias, .. } => check_ident(alias),
+        SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) => {
+            refuse_if(options.opt_exclude.is_some(), "EXCLUDE", "write * EXCEPT (column, …)")
+        }
         _ => Ok(()),
     }
 }
@@ -394,6 +397,8 @@ fn check_factor(factor: &TableFactor) -> Result<()> {
             refuse_if(alias.is_some(), "an alias for a join", "write (SELECT … FROM …) AS name")?;
             check_joins(&table_with_joins.joins)
         }
+        TableFactor::Pivot { .. } => Err(refusal("PIVOT", "write SUM(IF(…)) for each column")),
+        TableFactor::Unpivot { .. } => Err(refusal("UNPIVOT", "write UNNEST([STRUCT(…), …])")),
         _ => Err(refusal("this kind of table", "write a table, a subquery or UNNEST(…)")),
     }
 }

@@ -95,6 +95,7 @@ pub fn is_possible(from: &Type, to: &Type) -> bool {
         (other, T::String) => other.has_order(),
         (T::Int64, T::Bool) | (T::Bool, T::Int64) => true,
         (T::Date, T::Timestamp) | (T::Timestamp, T::Date) => true,
+        (T::Timestamp, to) if to.is_time_of_day() => true,
         (T::Uuid, T::Bytes) | (T::Bytes, T::Uuid) => true,
         _ => false,
     }
@@ -131,6 +132,7 @@ pub fn cast(value: &Datum, to: &Type, zone: Option<&Zone>) -> Result<Datum> {
             .ok_or_else(|| out_of_range(format!("{value} is out of range for {to}")))?,
         (D::Date(days), T::Timestamp) => D::from_micros(time::start_of_day(*days, zone)?),
         (D::Timestamp(at), T::Date) => D::Date(time::date_of(at.micros, zone)?),
+        (D::Timestamp(at), to) if to.is_time_of_day() => D::Time(time::time_of(at.micros, zone)?),
         (D::Uuid(bytes), T::Bytes) => bytes[..].into(),
         (D::Bytes(bytes), T::Uuid) => {
             let bytes = bytes[..].try_into();

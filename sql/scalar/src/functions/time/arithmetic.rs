@@ -24,7 +24,7 @@ pub static SUBTRACT: Function = Function::new("-", |call, of| match of {
     [Datum::Date(later), Datum::Date(earlier)] => {
         Ok((i64::from(*later) - i64::from(*earlier)).into())
     }
-    [later, earlier @ (Datum::Date(_) | Datum::Timestamp(_))] => {
+    [later, earlier @ (Datum::Date(_) | Datum::Timestamp(_) | Datum::Time(_))] => {
         Interval::new([0, 0, nanos(later)? - nanos(earlier)?]).map(Datum::from)
     }
     [start, step, zone] => moved(start, step, -1, zone_argument(call, Some(zone))?),
@@ -34,6 +34,7 @@ pub static SUBTRACT: Function = Function::new("-", |call, of| match of {
 fn nanos(of: &Datum) -> Result<i128> {
     match of {
         Datum::Timestamp(at) => Ok(at.total_nanos()),
+        Datum::Time(micros) => Ok(i128::from(*micros) * 1_000),
         Datum::Date(days) => Ok(i128::from(start_of_day(*days, None)?) * 1_000),
         _ => Err(unchecked()),
     }
@@ -55,6 +56,11 @@ fn moved(start: &Datum, step: &Datum, sign: i64, clocks: Clocks) -> Result<Datum
         }
         (Datum::Timestamp(at), Datum::Interval(step)) => {
             moved_time(*at, &step.times(sign)?, clocks).map(Datum::Timestamp)
+        }
+        // A time of day wraps around at midnight.
+        (Datum::Time(_), Datum::Interval(step)) => {
+            let sum = nanos(start)? + step.nanos() * i128::from(sign);
+            Ok(Datum::Time((sum.rem_euclid(DAY_NANOS.into()) / 1_000) as i64))
         }
         (Datum::Interval(start), Datum::Interval(step)) => {
             start.plus(step.times(sign)?).map(Datum::from)

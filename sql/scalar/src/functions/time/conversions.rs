@@ -114,6 +114,12 @@ pub static CURRENT_TIMESTAMP: Function =
         .infallible()
         .with_volatility(Volatility::Statement);
 
+/// `CAST(time AT TIME ZONE zone AS TIME)`.
+pub static TIME_IN_ZONE: Function = Function::new("TIME", |call, of| {
+    let local = zone_argument(call, of.get(1))?.local(as_timestamp(call, &of[0])?.micros)?;
+    Ok(Datum::Time(super::micros_of(local).rem_euclid(super::DAY_MICROS)))
+});
+
 /// `CURRENT_DATE([zone])`.
 pub static CURRENT_DATE: Function = Function::new("CURRENT_DATE", |call, of| {
     to_date(zone_argument(call, of.first())?.local(call.context.now)?.date()).map(Datum::Date)

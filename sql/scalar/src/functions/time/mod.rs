@@ -50,6 +50,11 @@ pub fn date_of(micros: i64, zone: Option<&Zone>) -> Result<i32> {
     to_date(Clocks::of(zone).local(micros)?.date())
 }
 
+/// Returns the microseconds since midnight that clocks show in a default time zone.
+pub(super) fn time_of(micros: i64, zone: Option<&Zone>) -> Result<i64> {
+    Ok(micros_of(Clocks::of(zone).local(micros)?).rem_euclid(DAY_MICROS))
+}
+
 /// Returns the time at which a date begins in a default time zone.
 ///
 /// # Errors

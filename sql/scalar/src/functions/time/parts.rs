@@ -36,6 +36,9 @@ pub static EXTRACT: Function = Function::new("EXTRACT", |call, of| {
     let part = of[0].text()?;
     let (at, clocks) = match &of[1] {
         Datum::Interval(interval) => return of_interval(part, *interval),
+        Datum::Time(micros) => {
+            return of_interval(part, Interval::new([0, 0, i128::from(*micros) * 1_000])?);
+        }
         time @ Datum::String(text) if !names_zone(text) => {
             (lenient_timestamp(time, None)?, Clocks::UTC)
         }

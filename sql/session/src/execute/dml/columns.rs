@@ -34,6 +34,18 @@ pub(crate) fn insert_columns(names: Option<&[Name]>, table: &Table) -> Result<Ve
     Ok(columns)
 }
 
+/// Refuses an `INSERT OR REPLACE` that lacks a column, because databases differ in what it becomes.
+pub(super) fn check_replaced(table: &Table, given: &[usize]) -> Result<()> {
+    let is_key =
+        |at: usize| table.definition().key.iter().any(|part| part.column == table.columns()[at].id);
+    let is_left = |(at, column): &(usize, &Column)| {
+        !given.contains(at) && !is_key(*at) && !column.filling && column.generated.is_none()
+    };
+    let Some((_, column)) = table.columns().iter().enumerate().find(is_left) else { return Ok(()) };
+    Err(Error::unsupported(format!("INSERT OR REPLACE needs a value for `{}`", column.name))
+        .with_hint("INSERT OR UPDATE keeps the other columns of a row that exists"))
+}
+
 /// Whether `SELECT *` returns the column.
 pub(crate) fn is_listed(column: &Column) -> bool {
     !column.hidden && !column.filling

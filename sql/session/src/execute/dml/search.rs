@@ -1,6 +1,8 @@
 //! Plans the search for the rows of a change.
 
-use super::columns::{Assigned, assigned, check_settable, insert_columns, is_listed, key_columns};
+use super::columns::{
+    Assigned, assigned, check_replaced, check_settable, insert_columns, is_listed, key_columns,
+};
 use super::conflict::Resolution;
 use super::short_name;
 use crate::execute::returning::Returned;
@@ -44,6 +46,9 @@ impl<'s> Statement<'s> {
         table: &Table,
     ) -> Result<Vec<usize>> {
         let mut columns = insert_columns(insert.columns.as_deref(), table)?;
+        if self.parsed.clauses().is_some_and(|clauses| clauses.replaces) {
+            check_replaced(table, &columns)?;
+        }
         let Some(clauses) = self.parsed.clauses().filter(|_| self.parsed.postgres.is_some()) else {
             return Ok(columns);
         };

@@ -116,7 +116,11 @@ impl Parsed {
     pub fn shows_variable(&self) -> bool {
         matches!(
             self.statement(),
-            Ast::Session(SessionCommand::ShowVariable(_) | SessionCommand::ShowTimeout)
+            Ast::Session(
+                SessionCommand::ShowVariable(_)
+                    | SessionCommand::ShowTimeout
+                    | SessionCommand::ShowTimeZone
+            )
         )
     }
 }

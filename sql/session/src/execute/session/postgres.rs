@@ -72,6 +72,11 @@ impl Session {
             Statement::DiscardTemporary => {
                 self.discard_temporary().map(|()| ResultSet::done(Command::Set))
             }
+            Statement::Show(Some(name))
+                if self.database.caller.setting(&*self.catalog().await, name).is_some() =>
+            {
+                Ok(self.show_setting(name).await)
+            }
             // The settings of a session without the port have the same statements in both dialects.
             _ if let Ok(own) = Parsed::new(parsed.text())
                 && let Ast::Session(command) = own.statement() =>
@@ -82,6 +87,12 @@ impl Session {
                 Err(Error::unsupported("this statement needs a connection to the PostgreSQL port"))
             }
         }
+    }
+
+    /// `SHOW` for a setting that holds without the port.
+    pub(super) async fn show_setting(&self, name: &str) -> ResultSet {
+        let value = self.database.caller.setting(&*self.catalog().await, name);
+        crate::execute::show::variable(name, value.into())
     }
 
     /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).

@@ -29,7 +29,10 @@ impl Session {
             return self.define_online(parsed, params).await;
         }
         let catalog = self.database.catalog().await;
-        if needs_in(parsed, &catalog, &self.database.schema).has_temporary() {
+        // An online change would find the hidden table under that name.
+        if catalog.any_hidden().is_some()
+            || needs_in(parsed, &catalog, &self.database.schema).has_temporary()
+        {
             return self.define_atomically(parsed, params).await;
         }
         let is_temporary = |error: &Error| {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use tables::catalog::{Catalog, TEMPORARY_IDS};
+use tables::change::Change;
 use tables::lease::Schema;
 use tables::migration::{Migration, Survey};
 use tables::postgres::SqlState;
@@ -54,8 +55,12 @@ pub(crate) fn needs_in(parsed: &Parsed, catalog: &Arc<Catalog>, schema: &Schema)
     let mut survey = Survey::default();
     let changes = parsed.schema_changes(catalog);
     // An invalid statement fails again when it runs.
-    let _ = changes.and_then(|changes| survey.add(catalog, &changes, schema.formulas()));
-    if parsed.creates_temporary() || survey.has_only_temporary() {
+    let added = changes.and_then(|changes| survey.add(catalog, &changes, schema.formulas()));
+    // While a table is hidden, taking the turn would fail first, with another reason.
+    let is_idle = catalog.any_hidden().is_some()
+        && parsed.schema_change().is_some_and(|change| !matches!(change, Change::CreateTable(_)))
+        && (added.is_err() || !survey.has_effect);
+    if parsed.creates_temporary() || survey.has_only_temporary() || is_idle {
         Needs::Temporary
     } else {
         Needs::Turn(survey)

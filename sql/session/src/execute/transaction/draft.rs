@@ -265,6 +265,7 @@ impl Definer<'_> {
                 let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
                 match needs_in(parsed, pin.catalog(), pin.schema()) {
                     Needs::Temporary => Needs::Temporary,
+                    idle @ Needs::Nothing(_) if pin.catalog().any_hidden().is_some() => idle,
                     _ => Needs::Turn(Default::default()),
                 }
             }
@@ -305,7 +306,10 @@ impl Definer<'_> {
     /// `CREATE TABLE` with `TEMP` or `OR REPLACE`.
     async fn create(&mut self, creation: &Creation) -> Result<ResultSet> {
         let Creation { name, plain, is_temporary, replaces } = creation;
-        self.namesake = match self.transaction.catalog().find(name).map(|of| of.is_temporary()) {
+        let known = self.transaction.catalog().find(name);
+        // A synonym does not stand for its table here.
+        let known = known.filter(|table| table.name().eq_ignore_ascii_case(name));
+        self.namesake = match known.map(|of| of.is_temporary()) {
             Some(false) if *is_temporary => Namesake::Hidden,
             Some(was_temporary) if *replaces && was_temporary == *is_temporary => Namesake::Dropped,
             _ => Namesake::Stays,
@@ -320,7 +324,12 @@ impl Definer<'_> {
             Namesake::Hidden => self.transaction.own_draft().await?.migration.hide(name),
             Namesake::Dropped => {
                 let removal = Change::DropTableAndIndexes { name: name.into(), if_exists: false };
-                self.transaction.apply(&removal, None).await
+                self.transaction.apply(&removal, None).await?;
+                if self.transaction.catalog().find(name).is_none() {
+                    return Ok(());
+                }
+                // The dropped table has hidden this one.
+                self.transaction.own_draft().await?.migration.hide(name)
             }
         }
     }

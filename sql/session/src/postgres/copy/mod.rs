@@ -2,6 +2,7 @@
 
 mod decode;
 mod encode;
+pub(crate) mod file;
 
 use super::run::{Call, Rows, write_row};
 use super::statements::read_value;
@@ -20,7 +21,7 @@ use parking_lot::Mutex;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};
 use std::sync::Arc;
-use tables::catalog::{Access, Table};
+use tables::catalog::{Access, Catalog, Table};
 use tables::postgres::{SqlState, quote_ident, quote_path};
 use tables::write::{NewRows, Unchecked};
 use tables::{Code, Error, Result, Row, Value};
@@ -60,6 +61,35 @@ struct Destination {
 }
 
 impl Destination {
+    fn new(
+        catalog: &Catalog,
+        table: Arc<Table>,
+        columns: Option<&[Name]>,
+        is_atomic: bool,
+    ) -> Result<Destination> {
+        let columns =
+            insert_columns(columns, &table)?.into_iter().map(|position| &table.columns()[position]);
+        let (names, types) =
+            columns.map(|column| (column.name.clone(), Type::of_column(column))).unzip();
+        let refers_to_itself =
+            catalog.referring(table.id()).iter().any(|other| other.id() == table.id());
+        let unchecked = (refers_to_itself && is_atomic).then(Mutex::default);
+        Ok(Destination { table, names, types, unchecked })
+    }
+
+    /// Writes a part. One without rows checks the references that the others have left.
+    async fn write(&self, txn: Transaction, rows: &[Row], moment: &Writing) -> Result<()> {
+        let runs = &[NewRows {
+            columns: self.names.clone(),
+            rows: rows.iter().collect(),
+            is_sorted: false,
+        }];
+        let (table, runs) = (self.table.name(), &runs[..rows.len().min(1)]);
+        let part = self.unchecked.as_ref().map(|unchecked| Writes::Part { table, runs, unchecked });
+        txn.write(part.unwrap_or(Writes::Rows { table, runs }), Some(moment)).await?;
+        txn.written.set(txn.txn.bytes_in_memory())
+    }
+
     fn row(&self, fields: &Fields, is_binary: bool, context: &Context<'_>) -> Result<Row> {
         if let Some(name) = self.names.get(fields.len()) {
             return Err(malformed(format!("missing data for column \"{name}\"")));
@@ -151,14 +181,7 @@ impl Connection {
             params: &NO_PARAMS,
         };
         let table = statement.find(name, Access::Insert(&[]))?.clone();
-        let columns =
-            insert_columns(columns, &table)?.into_iter().map(|position| &table.columns()[position]);
-        let (names, types) =
-            columns.map(|column| (column.name.clone(), Type::of_column(column))).unzip();
-        let refers_to_itself =
-            catalog.referring(table.id()).iter().any(|other| other.id() == table.id());
-        let unchecked = (refers_to_itself && self.session.in_transaction()).then(Mutex::default);
-        Ok(Destination { table, names, types, unchecked })
+        Destination::new(&catalog, table, columns, self.session.in_transaction())
     }
 
     async fn write_part(
@@ -167,19 +190,13 @@ impl Connection {
         rows: &[Row],
         call: &mut Call<'_>,
     ) -> Result<()> {
-        let runs =
-            &[NewRows { columns: to.names.clone(), rows: rows.iter().collect(), is_sorted: false }];
         let moment = &Writing {
             now: self.session.database().engine.ambient.now(),
             connection: Some(self.state.clone()),
         };
         let work = move |txn: Transaction| async move {
             moment.connection.iter().for_each(|connection| connection.note_writer(&txn.txn));
-            let (table, runs) = (to.table.name(), &runs[..rows.len().min(1)]);
-            let part =
-                to.unchecked.as_ref().map(|unchecked| Writes::Part { table, runs, unchecked });
-            txn.write(part.unwrap_or(Writes::Rows { table, runs }), Some(moment)).await?;
-            txn.written.set(txn.txn.bytes_in_memory())
+            to.write(txn, rows, moment).await
         };
         self.session.change_within(call.timer.clone(), work).await.map_err(|error| match error.code() {
             Code::Limit => error.with_hint("SET spanner.autocommit_dml_mode = 'partitioned_non_atomic' lets COPY commit in parts."),

@@ -114,11 +114,14 @@ pub enum SequenceOption {
 impl Change {
     /// Whether programs below level 8 would overlook a part of the change.
     pub(crate) fn needs_level_8(&self) -> bool {
+        let is_new = |column: &ColumnDefinition| {
+            column.has_collation_c || column.declared.is_none() && column.data_type.holds_time()
+        };
         match self {
             Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
-                column.has_collation_c
+                is_new(column)
             }
-            Change::CreateTable(table) => table.columns.iter().any(|of| of.has_collation_c),
+            Change::CreateTable(table) => table.columns.iter().any(is_new),
             _ => false,
         }
     }

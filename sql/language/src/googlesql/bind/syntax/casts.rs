@@ -12,7 +12,7 @@ use scalar::functions::casts::standard::{FROM_TEXT, SHORT_CAST, USUAL_CAST};
 use scalar::functions::casts::{self, CAST, is_possible};
 use scalar::functions::json::documents::CAST_TO_JSON;
 use scalar::functions::json::queries::TEXT_ARROW;
-use scalar::functions::time::conversions::DATE;
+use scalar::functions::time::conversions::{DATE, TIME_IN_ZONE};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, CastKind, DataType};
 use tables::internal::PLAIN_TYPES;
@@ -36,7 +36,8 @@ pub(super) fn bind(
     let is_usual = is_short && plain.is_none();
     let target = Target::named(plain.as_ref().unwrap_or(to))?;
     if target.is_foreign {
-        binder.refuse_if_strict(&format!("the type {to}"), &format!("write {}", target.of))?;
+        let own = if target.of.is_time_of_day() { &Type::String } else { &target.of };
+        binder.refuse_if_strict(&format!("the type {to}"), &format!("write {own}"))?;
     }
     let is_checked = target.is_foreign || target.of == Type::Json;
     let is_safe = is_safe && !(is_short && is_checked);
@@ -44,7 +45,12 @@ pub(super) fn bind(
     let Operand { expr, form } = if target.of.element().is_some() {
         bind_as(binder, of, &target.of, is_safe)?
     } else {
-        let of = binder.expr(of)?;
+        let (written, of) = (of, binder.expr(of)?);
+        if let Some(local) =
+            in_written_zone(binder, written, &of.expr, &target.of, is_safe && !is_short)
+        {
+            return Ok(local.into());
+        }
         // `::json` and `JSONB` read a text, as PostgreSQL does.
         let reads = of.expr.data_type == Type::String && (is_short || target.is_foreign);
         if target.of == Type::Json && !reads {
@@ -59,9 +65,28 @@ pub(super) fn bind(
         return Ok(attempt(function, arguments, &target.of, is_safe).into());
     }
     let expr = if is_short && is_safe && converts { short_cast(expr, is_usual) } else { expr };
-    // A default time zone takes precedence over `AT TIME ZONE`.
+    // Older functions mark their results as UTC, which must not override a default time zone.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
     Ok(Operand { expr, form: if target.is_foreign { Form::Fixed } else { form } })
+}
+
+/// Casts `time AT TIME ZONE zone` to DATE or TIME. A table's formulas keep their stored dates.
+fn in_written_zone(
+    binder: &Binder<'_>,
+    mut written: &ast::Expr,
+    of: &Expr,
+    to: &Type,
+    is_safe: bool,
+) -> Option<Expr> {
+    while let ast::Expr::Nested(inner) = written {
+        written = inner;
+    }
+    let function = match written {
+        ast::Expr::AtTimeZone { .. } if to.is_time_of_day() => &TIME_IN_ZONE,
+        ast::Expr::AtTimeZone { .. } if *to == Type::Date && !binder.is_in_formula => &DATE,
+        _ => return None,
+    };
+    Some(attempt(function, vec![of.clone(), time::explicit_zone(of)?], to, is_safe))
 }
 
 /// Converts any value to a document. A text becomes a JSON string.

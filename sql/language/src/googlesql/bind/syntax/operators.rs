@@ -115,6 +115,9 @@ pub(super) fn arithmetic(
     {
         standard::read_literal(binder, step, &Type::Interval)?;
     }
+    if let Some(call) = time::on_clock(operator, &both) {
+        return Ok(call);
+    }
     // Here a string literal never stands for a date or a time.
     let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
     texts.for_each(|text| text.form = Form::Fixed);

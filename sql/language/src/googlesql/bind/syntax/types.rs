@@ -5,7 +5,9 @@ use engine::tree::Expr;
 use scalar::functions::casts::standard::{FIT_NUMERIC, FIT_TIMESTAMP};
 use scalar::functions::strings::LEFT;
 use scalar::{Field, Function, Type};
-use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, StructField};
+use sqlparser::ast::{
+    ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, StructField, TimezoneInfo,
+};
 use tables::{Code, Error, Result, numeric};
 
 /// The greatest precision of `NUMERIC(precision, scale)`.
@@ -77,6 +79,7 @@ fn synonym(name: &DataType) -> Option<Type> {
         D::Float(ExactNumberInfo::Precision(1..=24)) => Type::Float32,
         D::Float(ExactNumberInfo::Precision(25..=53)) | D::DoublePrecision => Type::Float64,
         D::CharacterVarying(None) => Type::String,
+        D::Time(None, TimezoneInfo::WithoutTimeZone) => Type::from(&tables::Type::Time),
         word => Type::from(&usual_type(&word.to_string())?),
     })
 }
@@ -127,6 +130,6 @@ fn unknown(name: &DataType) -> Error {
     let error = Error::new(Code::NotAllowed, format!("type {name} does not exist"));
     error.with_hint(
         "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
-         TIMESTAMP, INTERVAL, ARRAY<…> and STRUCT<…>",
+         TIME, TIMESTAMP, INTERVAL, ARRAY<…> and STRUCT<…>",
     )
 }

@@ -3,6 +3,7 @@
 mod columns;
 mod intervals;
 mod units;
+pub(crate) mod usual;
 
 pub(crate) use columns::make_storable;
 pub(super) use columns::storable;
@@ -19,6 +20,9 @@ use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::Result;
+
+/// The parts that a TIME has.
+const CLOCK_PARTS: [&str; 6] = ["HOUR", "MINUTE", "SECOND", "MILLISECOND", "MICROSECOND", "EPOCH"];
 
 /// Binds a call for `Binding::Time`, unless its signatures are enough. `name` is in upper case.
 pub(super) fn special(
@@ -44,6 +48,9 @@ pub(super) fn special(
         ("UNIX_DATE", [_]) => of_time(binder, name, &arguments, Type::Date)?,
         ("DATE" | "STRING", [_, _]) | ("UNIX_SECONDS" | "UNIX_MILLIS" | "UNIX_MICROS", [_]) => {
             of_time(binder, name, &arguments, Type::Timestamp)?
+        }
+        ("DATE_DIFF", [unit, _, _]) if forms::quoted_unit(unit).is_some() => {
+            return usual::call(binder, name, &arguments);
         }
         _ => return Ok(units::call(binder, name, &arguments)?.map(Operand::from)),
     };
@@ -106,14 +113,16 @@ fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
         DateTimeField::Epoch => Type::Float64,
         _ => Type::Int64,
     };
+    let part = field.to_string().replace('`', "").to_uppercase();
     let zone = match (&value.expr.data_type, &value.form) {
         (Type::String, Form::Fixed) => Some(text("UTC")),
         (Type::String | Type::Date | Type::Timestamp | Type::Interval, _) | (_, Form::Null) => {
             explicit_zone(&value.expr)
         }
+        (of, _) if of.is_time_of_day() && CLOCK_PARTS.contains(&&part[..]) => None,
         _ => return Err(misuse("EXTRACT", &[value])),
     };
-    let part = text(&field.to_string().replace('`', "").to_uppercase());
+    let part = text(&part);
     let arguments = [part, value.expr].into_iter().chain(zone).collect();
     Ok(Expr::call(function, arguments, result))
 }
@@ -165,7 +174,26 @@ fn formatted(
     Ok(call)
 }
 
-/// If a sum, a difference or a cast to DATE has an operand with `AT TIME ZONE`, makes it count days in
+/// Binds `TIME + INTERVAL`, `TIME - INTERVAL` and `TIME - TIME`. No signature names the type.
+pub(super) fn on_clock(operator: &ast::BinaryOperator, both: &[Operand; 2]) -> Option<Expr> {
+    let [left, right] = both.each_ref().map(|of| &of.expr.data_type);
+    let (function, result) = match (operator, left, right) {
+        (ast::BinaryOperator::Plus, time, Type::Interval)
+        | (ast::BinaryOperator::Plus, Type::Interval, time) => {
+            (&ADD, time.is_time_of_day().then_some(time)?)
+        }
+        (ast::BinaryOperator::Minus, time, Type::Interval) if time.is_time_of_day() => {
+            (&SUBTRACT, time)
+        }
+        (ast::BinaryOperator::Minus, ..) if left.is_time_of_day() && left == right => {
+            (&SUBTRACT, &Type::Interval)
+        }
+        _ => return None,
+    };
+    Some(Expr::call(function, both.iter().map(|of| of.expr.clone()).collect(), result.clone()))
+}
+
+/// If a sum, a difference or a cast to DATE or TIME has an operand with `AT TIME ZONE`, makes it count days in
 /// that zone.
 pub(super) fn in_explicit_zone(mut call: Expr) -> Expr {
     if let ExprKind::Call(function, arguments) = &mut call.kind
@@ -175,6 +203,9 @@ pub(super) fn in_explicit_zone(mut call: Expr) -> Expr {
             arguments.push(zone);
         } else if call.data_type == Type::Date && **function == CAST {
             *function = &DATE;
+            arguments.push(zone);
+        } else if call.data_type.is_time_of_day() && **function == CAST {
+            *function = &TIME_IN_ZONE;
             arguments.push(zone);
         }
     }

@@ -1,0 +1,104 @@
+//! The formats of `COPY`, for a client that reads and writes the file itself.
+
+use super::decode::Decoder;
+use super::{Destination, PART_ROWS, check_named, encode, is_named};
+use crate::Session;
+use crate::parser::Name;
+use crate::query::stored::Writing;
+use language::postgres::parse::{Command, Copy, CopyFormat, CopyOptions, parse};
+use language::syntax::Ast;
+use scalar::postgres::text;
+use scalar::{Context, Datum};
+use tables::{Error, Field, Result, Value};
+
+/// The options of a file in the format `text` or `csv`.
+#[derive(Clone, Debug)]
+pub struct CopyFile(CopyOptions);
+
+impl CopyFile {
+    /// Reads what follows the file in PostgreSQL's `COPY`, such as `csv header`.
+    ///
+    /// # Errors
+    /// The options are invalid, or ask for the format `binary`.
+    pub fn parse(options: &str) -> Result<CopyFile> {
+        let (ast, _) =
+            parse(&format!("COPY t TO stdout {options}")).map_err(Error::without_position)?;
+        match &ast {
+            Ast::Postgres(command)
+                if let Command::Copy(Copy::To { options, .. }) = &**command
+                    && options.format != CopyFormat::Binary =>
+            {
+                Ok(CopyFile(options.clone()))
+            }
+            _ => Err(Error::unsupported("the format binary needs psql")),
+        }
+    }
+
+    /// Appends the header, if the file has one.
+    pub fn write_header(&self, to: &mut Vec<u8>, columns: &[Field]) {
+        if self.0.has_header {
+            encode::line(to, columns.iter().map(|of| (Some(of.name.clone()), false)), &self.0);
+        }
+    }
+
+    /// Appends a row whose values are texts already.
+    pub fn write_row(&self, to: &mut Vec<u8>, columns: &[Field], texts: Vec<Option<String>>) {
+        let forced = columns.iter().map(|column| is_named(&self.0.force_quote, &column.name));
+        encode::line(to, texts.into_iter().zip(forced), &self.0);
+    }
+
+    /// A value as PostgreSQL writes it, with times in UTC.
+    ///
+    /// # Errors
+    /// The value has no text.
+    pub fn text(value: &Value, column: &Field) -> Result<String> {
+        text::show(&Datum::from(value), &scalar::Type::of_field(column), None)
+    }
+
+    /// Inserts the rows of a file in the open transaction of a session, and returns their number.
+    /// `next` gives the bytes, and `None` after the last ones.
+    ///
+    /// # Errors
+    /// The file is malformed, or a row is refused. Earlier rows stay in the transaction.
+    pub async fn load(
+        &self,
+        session: &mut Session,
+        table: &str,
+        columns: &[String],
+        mut next: impl FnMut() -> Result<Option<Vec<u8>>> + Send,
+    ) -> Result<u64> {
+        let catalog = session.catalog().await;
+        let name = |text: &String| Name { text: text.clone(), position: None };
+        let columns = Vec::from_iter(columns.iter().map(name));
+        let listed = Some(&columns[..]).filter(|names| !names.is_empty());
+        let to = &Destination::new(&catalog, catalog.table(table)?.clone(), listed, true)?;
+        check_named(&self.0, &to.names)?;
+        let moment = &Writing { now: session.database().engine.ambient.now(), connection: None };
+        let (mut decoder, mut count, mut is_at_end) = (Decoder::new(&self.0, &to.names), 0, false);
+        while !is_at_end {
+            let data = next()?;
+            is_at_end = data.is_none();
+            decoder.push(data.as_deref());
+            let mut rows = Vec::new();
+            let mut read = || {
+                let context = Context::new(None, moment.now, 0);
+                while let Some(fields) = decoder.next()? {
+                    rows.push(to.row(fields, false, &context)?);
+                }
+                Ok(())
+            };
+            read().map_err(|error: Error| {
+                let row = count + rows.len() as u64 + 1;
+                Error::new(error.code(), format!("row {row}: {}", error.message()))
+            })?;
+            for part in rows.chunks(PART_ROWS) {
+                session.change(move |txn| to.write(txn, part, moment)).await?;
+            }
+            count += rows.len() as u64;
+        }
+        if to.unchecked.is_some() {
+            session.change(move |txn| to.write(txn, &[], moment)).await?;
+        }
+        Ok(count)
+    }
+}
