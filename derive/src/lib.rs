@@ -22,6 +22,7 @@ use syn::{DeriveInput, LitStr, parse_macro_input};
 /// | `#[row(rows)]` | reads an array of STRUCTs as a vector of a type that implements `FromRow` |
 /// | `#[row(auto)]` | is left to its default by an insert, but written by an update or upsert |
 /// | `#[row(generated)]` | is read, but never written |
+/// | `#[row(commit_timestamp)]` | is read; a write stores the commit timestamp in place of its value |
 /// | `#[row(skip)]` | is no column, and gets `Default::default()` |
 ///
 /// On the struct, `#[row(crate = "…")]` sets the path to the `client` crate, in case the program

@@ -24,6 +24,7 @@ pub(crate) struct MemberOptions {
     pub is_automatic: bool,
     pub is_generated: bool,
     pub is_skipped: bool,
+    pub is_commit_timestamp: bool,
 }
 
 impl TypeOptions {
@@ -53,10 +54,11 @@ impl TypeOptions {
                 Some("rows") => options.has_rows = true,
                 Some("auto") => options.is_automatic = true,
                 Some("generated") => options.is_generated = true,
+                Some("commit_timestamp") => options.is_commit_timestamp = true,
                 Some("skip") => options.is_skipped = true,
                 _ => {
-                    let all =
-                        "the options are rename = \"…\", default, rows, auto, generated and skip";
+                    let all = "the options are rename = \"…\", default, rows, auto, generated, \
+                               commit_timestamp and skip";
                     return Err(meta.error(all));
                 }
             }

@@ -49,6 +49,10 @@ pub fn to_row(input: &DeriveInput) -> syn::Result<Code> {
         if !(own.has_rows || own.is_generated || own.is_skipped) {
             let column = own.name;
             automatic.extend(own.is_automatic.then(|| column.clone()));
+            if own.is_commit_timestamp {
+                cells.push(quote!((#column, #krate::Value::PENDING_COMMIT_TIMESTAMP)));
+                continue;
+            }
             let name = &field.ident;
             let value = quote!(::std::clone::Clone::clone(&self.#name));
             cells.push(quote!((#column, #krate::ToValue::to_value(#value))));

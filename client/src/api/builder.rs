@@ -6,7 +6,8 @@ use crate::{Cluster, Error, Pending};
 use std::sync::Arc;
 #[cfg(feature = "embedded")]
 use {
-    crate::{Builder, Connection, OpenError},
+    crate::{Builder, Connection, OpenError, Universe},
+    std::path::Path,
     std::time::Duration,
     truetime::spec::ClockChoices,
 };
@@ -120,16 +121,26 @@ impl DbBuilder {
     }
 
     async fn embed(self, address: &str) -> Result<Db, Error> {
-        if looks_like_servers(address) && !std::path::Path::new(address).is_dir() {
+        if looks_like_servers(address) && !Path::new(address).is_dir() {
             let message = format!(
                 "the address has no scheme; write meridian://{address} for servers, or ./{address} for a folder"
             );
             return Err(OpenError::Invalid(message).into());
         }
-        let universe = Connection::embed(address, self.into_servers()?).await?;
-        let (database, faults) = (universe.database(), Some(universe.faults().clone()));
-        Ok(Db::new(database, Home { _universe: Arc::new(universe), faults }))
+        Ok(embedded(Connection::embed(address, self.into_servers()?).await?))
     }
+
+    /// Opens the `main` database in a [folder](Db::open_path).
+    pub fn open_path(self, folder: impl AsRef<Path>) -> Pending<'static, Db> {
+        let folder = folder.as_ref().to_owned();
+        Box::pin(async move { Ok(embedded(self.into_servers()?.open(folder).await?)) })
+    }
+}
+
+#[cfg(feature = "embedded")]
+fn embedded(universe: Universe) -> Db {
+    let (database, faults) = (universe.database(), Some(universe.faults().clone()));
+    Db::new(database, Home { _universe: Arc::new(universe), faults })
 }
 
 /// Whether an address starts with `HOST:PORT`, or has a host and a TLS option.

@@ -48,6 +48,16 @@ impl Db {
         Db::builder().open(address)
     }
 
+    /// Opens the `main` database of the universe in a folder, which is created if it is missing.
+    /// The path is never taken for an address, so a folder may have the name `temporary`.
+    ///
+    /// # Errors
+    /// `Unavailable` if another process uses the folder.
+    #[cfg(feature = "embedded")]
+    pub fn open_path(folder: impl AsRef<std::path::Path>) -> Pending<'static, Db> {
+        Db::builder().open_path(folder)
+    }
+
     /// Returns a builder, which opens or simulates a universe with settings.
     pub fn builder() -> DbBuilder {
         DbBuilder::default()

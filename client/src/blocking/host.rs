@@ -1,6 +1,6 @@
 //! The runtime behind the blocking handles.
 
-use crate::{Code, Error, api};
+use crate::{Code, Error, Pending, api};
 use std::sync::Arc;
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -34,13 +34,13 @@ pub(super) struct Hosted<T> {
 }
 
 impl Host {
-    pub fn open(builder: api::DbBuilder, address: &str) -> Result<Hosted<api::Db>, Error> {
+    pub fn open(opening: Pending<'_, api::Db>) -> Result<Hosted<api::Db>, Error> {
         let runtime = Builder::new_multi_thread().worker_threads(WORKERS).enable_all().build();
         let runtime = runtime.map_err(|error| {
             Error::new(Code::Unavailable, format!("cannot start a runtime: {error}"))
         })?;
         let (runtime, _threads) = (runtime.handle().clone(), Threads(Some(runtime)));
-        let db = runtime.block_on(builder.open(address))?;
+        let db = runtime.block_on(opening)?;
         Ok(Arc::new(Host { _db: db.clone(), runtime, _threads }).hold(db))
     }
 

@@ -67,7 +67,13 @@ impl Db {
 
     /// Like [`open`](Self::open), with settings such as `DbBuilder::default().replicas(3)`.
     pub fn open_with(builder: DbBuilder, address: &str) -> Result<Db, Error> {
-        Host::open(builder, address).map(Db)
+        Host::open(builder.open(address)).map(Db)
+    }
+
+    /// Opens the `main` database in a [folder](api::Db::open_path).
+    #[cfg(feature = "embedded")]
+    pub fn open_path(folder: impl AsRef<std::path::Path>) -> Result<Db, Error> {
+        Host::open(api::Db::open_path(folder)).map(Db)
     }
 
     /// Creates a database in GoogleSQL with the schema of `statements`, and opens it.

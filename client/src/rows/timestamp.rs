@@ -1,6 +1,7 @@
 //! A TIMESTAMP with all its digits.
 
 use super::{ArrayElement, FromValue, ToValue};
+use crate::{Timestamp, TimestampBound};
 use chrono::{DateTime, ParseError, SecondsFormat, TimeDelta, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sql::Value;
@@ -31,6 +32,42 @@ impl From<DateTime<Utc>> for NanoTimestamp {
 impl From<NanoTimestamp> for DateTime<Utc> {
     fn from(time: NanoTimestamp) -> DateTime<Utc> {
         time.0
+    }
+}
+
+impl NanoTimestamp {
+    /// The time at which a snapshot sees all commits up to this one, and no later one.
+    ///
+    /// ```
+    /// # use client::api::*;
+    /// # async fn past(db: Db) -> Result<(), Error> {
+    /// let changed: NanoTimestamp = db.query_scalar("SELECT MAX(changed) FROM prices").await?;
+    /// let then = db.snapshot(TimestampBound::ReadTimestamp(changed.read_timestamp())).await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn read_timestamp(self) -> Timestamp {
+        Timestamp::from_micros(self.0.timestamp_micros().try_into().unwrap_or(0))
+    }
+}
+
+/// See [`NanoTimestamp::read_timestamp`].
+impl From<NanoTimestamp> for Timestamp {
+    fn from(time: NanoTimestamp) -> Timestamp {
+        time.read_timestamp()
+    }
+}
+
+/// Reads at this time.
+impl From<NanoTimestamp> for TimestampBound {
+    fn from(time: NanoTimestamp) -> TimestampBound {
+        TimestampBound::ReadTimestamp(time.read_timestamp())
+    }
+}
+
+/// A `TIMESTAMP` can be read as a time to read at, unless it lies before 1970.
+impl FromValue for Timestamp {
+    fn from_value(value: &Value) -> Option<Self> {
+        Some(Timestamp::from_micros(value.micros_and_nanos()?.0.try_into().ok()?))
     }
 }
 

@@ -100,12 +100,16 @@ async fn prepared_statements(db: &Db) -> Result<(), Error> {
 async fn transactions(db: &Db) -> anyhow::Result<()> {
     create_accounts(db).await?;
 
+    async fn add(txn: &Transaction, id: i64, units: i64) -> Result<i64, Error> {
+        let add = "UPDATE accounts SET units = units + @units WHERE id = @id THEN RETURN units";
+        txn.query_scalar((add, params! { "id" => id, "units" => units })).await
+    }
+
     let (_, receipt) = db
         .transact(|txn| async move {
-            let take = "UPDATE accounts SET units = units - 30 WHERE id = 1 THEN RETURN units";
-            let left: i64 = txn.query_scalar(take).await?;
+            let left = add(&txn, 1, -30).await?;
             anyhow::ensure!(left >= 0, "account 1 has too few units");
-            txn.exec("UPDATE accounts SET units = units + 30 WHERE id = 2").await?;
+            add(&txn, 2, 30).await?;
             Ok(())
         })
         .await?;
@@ -130,6 +134,34 @@ async fn transactions(db: &Db) -> anyhow::Result<()> {
 
     let found: Vec<(i64, i64)> = db.query_all("SELECT id, units FROM accounts ORDER BY id").await?;
     assert_eq!(found, [(1, 70), (2, 130)]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_timestamp_in_a_row_names_its_snapshot() -> anyhow::Result<()> {
+    #[derive(FromRow, ToRow)]
+    struct Price {
+        id: i64,
+        cents: i64,
+        #[row(commit_timestamp)]
+        changed: NanoTimestamp,
+    }
+
+    let parent = tempfile::tempdir()?;
+    let db = Db::open_path(parent.path().join("temporary")).await?;
+    let schema = "CREATE TABLE prices (id INT64 PRIMARY KEY, cents INT64,
+                    changed TIMESTAMP OPTIONS (allow_commit_timestamp = true))";
+    db.exec(schema).await?;
+    db.insert("prices", [Price { id: 1, cents: 5, changed: NanoTimestamp::default() }]).await?;
+    let first: Price = db.query_one("SELECT * FROM prices").await?;
+    db.upsert("prices", [Price { cents: 7, ..first }]).await?;
+    let second: details::Timestamp = db.query_scalar("SELECT changed FROM prices").await?;
+    assert!(second > first.changed.read_timestamp());
+    for (time, cents) in [(first.changed.into(), 5), (TimestampBound::ReadTimestamp(second), 7)] {
+        let past = db.snapshot(time).await?;
+        assert_eq!(past.query_scalar::<i64>("SELECT cents FROM prices").await?, cents);
+    }
+    assert!(parent.path().join("temporary").is_dir());
     Ok(())
 }
 

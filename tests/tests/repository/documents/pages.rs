@@ -53,6 +53,80 @@ fn named_source_files_exist() -> Result<()> {
     check_all(|_, text| missing_sources(text, |file| read(file).ok()))
 }
 
+#[test]
+fn linked_names_are_defined() -> Result<()> {
+    let mut findings = Vec::new();
+    for page in ["docs/internals/life-of-a-transaction.md", "docs/reference/glossary.md"] {
+        let missing = missing_names(&read(page)?, |file| read(file).ok());
+        findings.extend(missing.iter().map(|found| format!("{page}: {found}")));
+    }
+    ensure!(findings.is_empty(), "\n  {}\n", findings.join("\n  "));
+    Ok(())
+}
+
+#[test]
+fn the_guide_lists_each_error_code() -> Result<()> {
+    let (source, guide) = (read("tables/relational/src/error/code.rs")?, read("docs/use/rust.md")?);
+    let lines = source.lines().skip_while(|line| !line.starts_with("pub enum Code"));
+    let variants = lines.take_while(|line| *line != "}").filter(|line| !line.contains("///"));
+    let mut codes = Vec::from_iter(variants.filter_map(|line| line.trim().strip_suffix(',')));
+    ensure!(codes.contains(&"Aborted"), "the codes are not found");
+    codes.retain(|code| !guide.contains(&format!("`{code}`")));
+    ensure!(codes.is_empty(), "the guide lacks {codes:?}");
+    Ok(())
+}
+
+/// Finds links such as ``[`Type::member`](../../path.rs)`` whose file lacks the name, and such names
+/// without a link.
+fn missing_names(text: &str, read: impl Fn(&str) -> Option<String>) -> Vec<String> {
+    let prose: String = text.split("```").step_by(2).collect();
+    let pieces: Vec<&str> = prose.split('`').collect();
+    let check = |pair: &[&str]| {
+        let (name, link) = (pair[0], pair.get(1).and_then(|after| after.strip_prefix("](../../")));
+        let Some(file) = link.and_then(|link| link.split(')').next()) else {
+            return name.contains("::").then(|| format!("{name} has no link"));
+        };
+        let is_defined = read(file).is_some_and(|source| defines(&source, name));
+        (!is_defined).then(|| format!("{file} does not define {name}"))
+    };
+    pieces[1..].chunks(2).filter_map(check).collect()
+}
+
+/// Whether a file declares an item, or a member directly inside a block about its type.
+fn defines(source: &str, name: &str) -> bool {
+    fn words(line: &str) -> impl Iterator<Item = &str> {
+        let all = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        all.filter(|word| !word.is_empty())
+    }
+    let Some((owner, member)) = name.split_once("::") else {
+        let all: Vec<&str> = words(source).collect();
+        let kinds = ["fn", "struct", "enum", "trait"];
+        return all.windows(2).any(|pair| kinds.contains(&pair[0]) && pair[1] == name);
+    };
+    let modifiers = ["pub", "crate", "super", "const", "async", "fn"];
+    let mut is_inside = false;
+    source.lines().filter(|line| !line.trim_start().starts_with("//")).any(|line| {
+        if line.starts_with(char::is_alphabetic) && line != "where" {
+            is_inside = words(line).any(|word| word == owner);
+        }
+        let inner = line.strip_prefix("    ").filter(|inner| !inner.starts_with(' '));
+        is_inside
+            && inner.and_then(|of| words(of).find(|word| !modifiers.contains(word))) == Some(member)
+    })
+}
+
+#[test]
+fn a_name_that_has_moved_is_found() {
+    let source = "fn free() {}\nimpl Log {\n    pub fn add() {\n        cut()\n    }\n}\n\
+        impl Other {\n    fn cut() {}\n}";
+    let text = "[`free`](../../a.rs) [`Log::add`](../../a.rs) [`Log::cut`](../../a.rs) \
+        [`free`](../../b.rs) `Log::add`";
+    assert_eq!(
+        missing_names(text, |file| (file == "a.rs").then(|| source.to_owned())),
+        ["a.rs does not define Log::cut", "b.rs does not define free", "Log::add has no link"]
+    );
+}
+
 fn check_all(check: impl Fn(&str, &str) -> Vec<String>) -> Result<()> {
     let mut findings = Vec::new();
     for path in documents()? {
