@@ -22,9 +22,11 @@ mod columns;
 mod create;
 mod encoded;
 mod file;
+mod headings;
 mod key_order;
 mod load;
 mod options;
+mod pattern;
 mod pipeline;
 mod rejects;
 mod report;
@@ -57,6 +59,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use write::Writer;
 
+pub use headings::Headings;
+
 /// Receives the results of an import: the statements that it has run, and the summary.
 pub type Print = fn(fmt::Arguments<'_>);
 
@@ -68,6 +72,9 @@ pub struct Options {
     /// File to import: CSV or JSON, plain or compressed with gzip, xlsx, Parquet or SQLite.
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    /// Receives the header of a new table.
+    #[arg(skip)]
+    pub headings: Headings,
     #[command(flatten)]
     loading: Loading,
     /// Whether the new table keeps the order of the rows and the script of the names.
@@ -130,7 +137,18 @@ impl Options {
     /// Returns the options that load a file into a new table which looks like the file.
     pub fn mirroring(file: &Path, loading: &Loading, is_temporary: bool) -> Options {
         let loading = Loading { create: true, ..loading.clone() };
-        Options { file: file.to_owned(), loading, mirrors_file: true, is_temporary }
+        let (file, headings) = (file.to_owned(), Headings::default());
+        Options { file, headings, loading, mirrors_file: true, is_temporary }
+    }
+
+    /// Gives the cells to these columns, in their order.
+    pub fn set_columns(&mut self, names: Vec<String>) {
+        self.loading.format.columns = names;
+    }
+
+    /// Gives the cells to these columns, in their order, unless a header names only columns.
+    pub fn set_places(&mut self, names: Vec<String>) {
+        self.loading.format.places = names;
     }
 
     /// Whether the import creates its table.
@@ -200,27 +218,69 @@ pub fn import<'a>(
     })
 }
 
+/// Loads the sheets of a workbook that [`import`] has left out, each as a table with its name. A
+/// sheet that gives no table gets a remark.
+///
+/// # Errors
+/// Rows cannot be written, or Ctrl-C is pressed.
+pub async fn import_other_sheets(
+    database: &Arc<Database>,
+    options: &Options,
+    print: Print,
+) -> Result<(), Exit> {
+    let Options { file, loading, is_temporary, .. } = options;
+    if loading.table.is_some() || loading.format.sheet.is_some() || !file.is_file() {
+        return Ok(());
+    }
+    let path = file.clone();
+    for sheet in apart(file, move || file::document::other_sheets(&path)).await? {
+        let keeps_script = !database.is_strict_googlesql();
+        let own = native_identifier(&sheet).filter(|_| keeps_script).unwrap_or(identifier(&sheet));
+        let is_free = !own.is_empty() && database.catalog().await.find(&own).is_none();
+        let first = options.table(database.dialect(), keeps_script);
+        let table = Some(if is_free { own } else { format!("{first}_{own}") });
+        let format = Format { sheet: Some(sheet.clone()), ..Format::default() };
+        let loading = Loading { table, format, ..Loading::default() };
+        let headings = options.headings.clone();
+        let other = Options { headings, ..Options::mirroring(file, &loading, *is_temporary) };
+        match create(database, &other, print).await {
+            Ok(feed) => load(database, &other, feed, print).await?,
+            Err(Exit::Failed(reason)) => {
+                let reason = reason.lines().next().unwrap_or_default();
+                eprintln!("{reason}; sheet {sheet} is left out");
+            }
+            Err(other) => return Err(other),
+        }
+    }
+    Ok(())
+}
+
+/// Whether a text names a file, or is a pattern that matches one.
+pub fn names_files(text: &str) -> bool {
+    Path::new(text).is_file() || pattern::paths(text).is_ok_and(|paths| paths.is_some())
+}
+
+/// The name that a column gets from a text in the header of a file.
+pub fn column_for(heading: &str) -> Option<String> {
+    native_identifier(heading).or(Some(identifier(heading))).filter(|name| !name.is_empty())
+}
+
 /// Reads a file as a table of a query, and prints the remarks on it.
 ///
 /// # Errors
 /// The file holds no table, or Ctrl-C is pressed.
-pub async fn read_table(path: &str) -> Result<Arc<dyn FileTable>, Error> {
+pub async fn read_table(path: &str, headings: Headings) -> Result<Arc<dyn FileTable>, Error> {
     const OPTIONS: &str = "options need an import: \\copy NAME from FILE --create OPTIONS";
     let name = path.to_owned();
-    let read =
-        apart(Path::new(path), move || table::Table::read(&name)).await.map_err(
-            |exit| match exit {
-                Exit::Interrupted(_) => Error::new(Code::Cancelled, "stopped"),
-                Exit::Failed(reason) | Exit::Usage(reason) | Exit::Disk(reason) => {
-                    Error::internal(reason)
-                }
-            },
-        )?;
-    let (table, remarks) = read.map_err(|error| {
-        let reason = match error {
-            ReadError::File(reason) => format!("{path}: {reason}"),
-            ReadError::Row(row) => row.describe(path),
-        };
+    let read = apart(Path::new(path), move || table::Table::read(&name, &headings)).await.map_err(
+        |exit| match exit {
+            Exit::Interrupted(_) => Error::new(Code::Cancelled, "stopped"),
+            Exit::Failed(reason) | Exit::Usage(reason) | Exit::Disk(reason) => {
+                Error::internal(reason)
+            }
+        },
+    )?;
+    let (table, remarks) = read.map_err(|reason| {
         let mut lines = reason.lines().map(|line| line.trim_start_matches("Hint: "));
         let error = Error::new(Code::UnknownTable, lines.next().unwrap_or_default());
         match lines.next() {
@@ -228,7 +288,7 @@ pub async fn read_table(path: &str) -> Result<Arc<dyn FileTable>, Error> {
             None => error,
         }
     })?;
-    remarks.iter().for_each(|remark| eprintln!("{path}: {remark}"));
+    remarks.iter().for_each(|remark| eprintln!("{remark}"));
     if remarks.len() > 1 {
         eprintln!("{path}: {OPTIONS}");
     }
@@ -317,6 +377,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
     print(format_args!("{};", design.statement));
     design.remarks.iter().for_each(|remark| eprintln!("{}: {remark}", options.file.display()));
     database.session().execute(&design.statement).await.map_err(failed)?;
+    design.sources.iter().for_each(|source| options.headings.add(&source.heading, &source.name));
     match design.converted {
         Some(converted) => Ok(Feed::converted(converted, design.input.columns, options)),
         None => Feed::reading(&design.input, options),

@@ -43,6 +43,12 @@ pub struct Format {
     /// after the `=`, that column of the file is skipped. May be repeated.
     #[arg(long, value_name = "HEADER=COLUMN", value_parser = pair)]
     pub map: Vec<(String, String)>,
+    /// The columns of the cells, unless a header names only columns of the table.
+    #[arg(skip)]
+    pub places: Vec<String>,
+    /// Whether a row may lack its last cells.
+    #[arg(skip)]
+    pub completes_rows: bool,
     #[command(flatten)]
     pub value_format: ValueFormat,
 }

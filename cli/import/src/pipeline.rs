@@ -73,7 +73,8 @@ impl Ended {
         };
         let warning = again.filter(|_| committed > 0 || !later.is_empty());
         let warning = warning.map_or(String::new(), |warning| format!("; {warning}"));
-        let committed_note = format!("{committed} rows{order} were committed{later}{warning}");
+        let (noun, verb) = if committed == 1 { ("row", "was") } else { ("rows", "were") };
+        let committed_note = format!("{committed} {noun}{order} {verb} committed{later}{warning}");
         Err(match self {
             Ended::AtEnd => return Ok(()),
             Ended::Stopped => Exit::Interrupted(format!(

@@ -160,8 +160,9 @@ impl Report {
         let unchanged =
             if unchanged > 0 { format!(", {unchanged} unchanged") } else { String::new() };
         format!(
-            "imported {committed} rows into {table}{} in {seconds:.1} s ({rate:.0} rows/s): {inserted} \
+            "imported {} into {table}{} in {seconds:.1} s ({rate:.0} rows/s): {inserted} \
              inserted, {replaced} replaced{unchanged}, {refused} rejected",
+            meridian_command::output::plural(committed, "row"),
             self.repeats.remark()
         )
     }

@@ -440,12 +440,12 @@ fn a_first_sheet_is_skipped_only_if_it_holds_no_table() {
 }
 
 #[test]
-fn a_text_of_a_workbook_stays_one_if_a_number_would_change_it() {
+fn a_text_of_a_workbook_stays_one() {
     let file = workbook(&[("A", &["id|version|size", "1|1.1|1.5", "2|1.10|2"])]);
     let document = open(&file, &Format::default(), Ok).expect("it opens");
     let design = design(document, &Request { table: "t".into(), ..Request::default() });
     let statement = design.expect("it fits").statement;
-    assert!(statement.contains("version STRING(MAX),\n  size FLOAT64"), "{statement}");
+    assert!(statement.contains("version STRING(MAX),\n  size STRING(MAX)"), "{statement}");
 }
 
 #[test]

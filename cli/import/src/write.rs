@@ -64,6 +64,7 @@ pub struct Writer {
     /// Whether a foreign key of the table refers to the same table.
     refers_to_itself: bool,
     /// Whether a unique index, or a key that the file may lack, relates rows with different keys.
+    /// Transactions also conflict on any two rows of a temporary table.
     has_hidden_conflicts: bool,
     /// Whether the batch that this clone writes is sorted.
     is_sorted: bool,
@@ -81,7 +82,8 @@ impl Writer {
             finds_none: Arc::new(AtomicBool::new(true)),
             refers_to_itself: definition.foreign_keys.iter().any(|key| key.table == table.id()),
             has_hidden_conflicts: definition.indexes.iter().any(|index| index.unique)
-                || columns.key.iter().any(is_computed),
+                || columns.key.iter().any(is_computed)
+                || table.is_temporary(),
             is_sorted: false,
             columns,
         }

@@ -36,7 +36,7 @@ pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or 
                     result in a file, or a line for each value
 \watch [N]  \e      run it every N seconds until Ctrl-C; edit it in $EDITOR
 \i FILE  \o [FILE]  run a script; write results to a file, or print them again
-\copy T from FILE   load a file, with the options of import, such as --create
+\copy T from FILE   load a file, with psql's options, or import's: --create
 \copy T to FILE     write T or (QUERY) as csv, tsv, xlsx, json, parquet, md, sql
 \set [NAME [VALUE]] list variables, or store a value or the first cell of the
                     last result; :{NAME} inserts it; \unset NAME removes it
@@ -104,7 +104,7 @@ impl Shell {
                 }
                 "\\g" | "\\gx" | "\\G" | "\\watch" => self.again(command, argument).await?,
                 "\\changes" => self.changes(argument).await?,
-                "\\copy" => copy::run(self, argument).await?,
+                "\\copy" => copy::run(self, argument, copy::Form::Command).await?,
                 "\\set" => self.set(argument)?,
                 "\\clock" => {
                     let lines = self.clocks.command(argument).await.map_err(ShellError::command)?;
@@ -143,21 +143,35 @@ impl Shell {
             "\\d+" => &tables,
             _ => "SHOW TABLES",
         };
+        let graphs = if command == "\\d" {
+            describe::graphs(&*self.database.catalog().await)
+        } else {
+            Vec::new()
+        };
         match command {
+            "\\d" if argument.is_empty() && !graphs.is_empty() => {
+                self.list_matching(list, "*", graphs).await
+            }
             _ if argument.is_empty() => self.internal(list).await,
-            _ if argument.contains(['*', '?']) => self.list_matching(list, argument).await,
-            "\\l" | "\\dv" => self.list_matching(list, argument).await,
+            _ if argument.contains(['*', '?']) => self.list_matching(list, argument, graphs).await,
+            "\\l" | "\\dv" => self.list_matching(list, argument, graphs).await,
             "\\di" => self.internal(&format!("SHOW INDEXES FROM {argument}")).await,
             _ => self.describe_table(argument, command == "\\d+").await,
         }
     }
 
-    /// Prints the rows of a statement whose first cells match a pattern.
-    async fn list_matching(&self, sql: &str, pattern: &str) -> Result<(), ShellError> {
+    /// Prints the rows of a statement, and `more`, whose first cells match a pattern.
+    async fn list_matching(
+        &self,
+        sql: &str,
+        pattern: &str,
+        more: Vec<Row>,
+    ) -> Result<(), ShellError> {
         let failed = |error| ShellError::statement(&error, sql);
         let result = self.session.successor().execute(sql).await.map_err(failed)?;
         let columns = result.columns.clone();
         let mut rows = result.collect().await.map_err(failed)?;
+        rows.extend(more);
         rows.retain(|row| describe::matches(unquoted(pattern), &row[0].to_string()));
         self.show(&columns.iter().map(|column| &column.name[..]).collect::<Vec<&str>>(), rows)
     }
@@ -307,7 +321,7 @@ impl Shell {
     }
 
     /// Replaces the content of a file by the result of a statement, unless that fails.
-    async fn write_to(
+    pub(super) async fn write_to(
         &mut self,
         path: &str,
         statement: &str,
@@ -412,24 +426,6 @@ impl Shell {
         }
         Ok(Next::Edit(fs::read_to_string(&file)?.trim_end().to_owned()))
     }
-
-    /// Runs a query, and writes its rows to a file. The file extension determines the format.
-    /// `table` is the table name for INSERT statements.
-    pub(super) async fn export(
-        &mut self,
-        query: &str,
-        table: Option<String>,
-        path: &str,
-    ) -> Result<(), ShellError> {
-        let format = format_of(path).ok_or_else(|| {
-            ShellError::command(format!(
-                "{path}: name the file .csv, .tsv, .xlsx, .json, .parquet, .md or .sql"
-            ))
-        })?;
-        self.write_to(path, query, self.settings.for_export(format, table)).await?;
-        println!("{} written to {path}", super::plural(self.rows, "row"));
-        Ok(())
-    }
 }
 
 /// Runs a command of the system's shell, or that shell itself if the line is empty.
@@ -468,7 +464,7 @@ fn note_format(path: &str, format: RowFormat) -> &str {
     path
 }
 
-fn format_of(path: &str) -> Option<RowFormat> {
+pub(super) fn format_of(path: &str) -> Option<RowFormat> {
     Some(match &Path::new(path).extension()?.to_str()?.to_lowercase()[..] {
         "csv" => RowFormat::Csv,
         "tsv" => RowFormat::Tsv,

@@ -27,6 +27,19 @@ ORDER BY t.table_schema, t.table_name"
     )
 }
 
+/// The property graphs, as further rows of `SHOW TABLES`.
+pub fn graphs(catalog: &sql::catalog::Catalog) -> Vec<Row> {
+    let graphs = catalog.objects.iter().filter(|object| object.graph().is_some());
+    let row =
+        |name: &str| [Some(name), Some("(property graph)"), None, None].map(Into::into).into();
+    graphs.filter(|_| catalog.rights.is_none()).map(|graph| row(&graph.name)).collect()
+}
+
+/// The columns of the system tables, for completion.
+pub const SYSTEM_COLUMNS: &str = "\
+SELECT table_schema, table_name, column_name FROM information_schema.columns
+WHERE LOWER(table_schema) IN ('information_schema', 'spanner_sys', 'pg_catalog')";
+
 /// `\dv`: the views.
 pub const VIEWS: &str = "\
 SELECT table_name AS view, view_definition AS definition FROM information_schema.views

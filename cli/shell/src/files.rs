@@ -1,5 +1,6 @@
 //! The files that one statement reads with `FROM 'sales.csv'`.
 
+use meridian_import::Headings;
 use sql::internal::{FileTable, Files};
 use sql::{Code, Error, ErrorKind};
 use std::collections::HashMap;
@@ -10,12 +11,15 @@ use tokio::task::block_in_place;
 /// Reads each file once, so that all parts and attempts of a statement get the same rows.
 pub struct StatementFiles {
     runtime: Handle,
+    /// The headers of these files, and those of the tables that the shell has made from files.
+    headings: [Headings; 2],
     read: Mutex<HashMap<String, sql::Result<Arc<dyn FileTable>>>>,
 }
 
 impl StatementFiles {
-    pub fn new() -> StatementFiles {
-        StatementFiles { runtime: Handle::current(), read: Mutex::default() }
+    pub fn new(imported: Headings) -> StatementFiles {
+        let headings = [Headings::default(), imported];
+        StatementFiles { runtime: Handle::current(), headings, read: Mutex::default() }
     }
 
     /// Adds the hints that only the owner of the files can give.
@@ -33,9 +37,20 @@ impl StatementFiles {
 
 impl Files for StatementFiles {
     fn open(&self, path: &str) -> Result<Arc<dyn FileTable>, Error> {
-        let load = || block_in_place(|| self.runtime.block_on(meridian_import::read_table(path)));
+        let table = meridian_import::read_table(path, self.headings[0].clone());
+        let load = || block_in_place(|| self.runtime.block_on(table));
         let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         read.entry(path.to_owned()).or_insert_with(load).clone()
+    }
+
+    fn has(&self, path: &str) -> bool {
+        meridian_import::names_files(path)
+    }
+
+    fn column_for(&self, heading: &str) -> Option<String> {
+        let mut names =
+            self.headings.iter().map(|of| of.names(heading)).find(|of| !of.is_empty())?;
+        names.pop_first().filter(|_| names.is_empty())
     }
 
     fn is_used(&self) -> bool {

@@ -171,16 +171,21 @@ fn wants_to_cancel(job: &JobProgress) -> bool {
 
 fn unfinished(job: &JobProgress) -> String {
     let name = &job.element;
-    let rows = HumanCount(job.rows);
+    let rows = super::plural(HumanCount(job.rows), "row");
     match job.kind {
-        JobKind::Fill => format!("index `{name}` is still being filled ({rows} rows so far)"),
-        JobKind::Check => format!("column `{name}` is still being checked ({rows} rows so far)"),
-        JobKind::Clear => format!("the rows of `{name}` are still being deleted ({rows} so far)"),
+        JobKind::Fill => format!("index `{name}` is still being filled ({rows} so far)"),
+        JobKind::Check => format!("column `{name}` is still being checked ({rows} so far)"),
+        JobKind::Clear => {
+            format!(
+                "the rows of `{name}` are still being deleted ({} so far)",
+                HumanCount(job.rows)
+            )
+        }
         JobKind::Compute => {
-            format!("the values of `{name}` are still being computed ({rows} rows so far)")
+            format!("the values of `{name}` are still being computed ({rows} so far)")
         }
         JobKind::Validate => {
-            format!("constraint `{name}` is still being checked ({rows} rows so far)")
+            format!("constraint `{name}` is still being checked ({rows} so far)")
         }
     }
 }

@@ -42,7 +42,8 @@ pub use clocks::ClockView;
 use jobs::{Decision, JobView};
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::progress::{ProgressDisplay, of_move};
-use meridian_command::output::{Heading, Printer, RowFormat, Style, Vertical, escape};
+use meridian_command::output::{Heading, Printer, RowFormat, Style, Vertical, escape, plural};
+use meridian_import::Headings;
 use progress::QueryProgress;
 use quotes::{Judge, Policy};
 use screen::Screen;
@@ -64,6 +65,8 @@ pub struct Shell {
     clocks: ClockView,
     settings: Settings,
     variables: Variables,
+    /// The headers of the files that have become tables.
+    pub headings: Headings,
     /// The first cell of the previous result, for `\set`.
     first_cell: Option<String>,
     /// The number of rows in the previous result.
@@ -130,6 +133,7 @@ impl Shell {
             clocks,
             settings: Settings::new(format.into()),
             variables: Variables::default(),
+            headings: Headings::default(),
             first_cell: None,
             rows: 0,
             last: None,
@@ -165,7 +169,10 @@ impl Shell {
                 None => Ok(Next::Continue),
             };
         }
-        self.statement(&text).await?;
+        match copy::statement(&text, self.database.dialect()) {
+            Some((rest, form)) => copy::run(self, &rest, form).await?,
+            None => self.statement(&text).await?,
+        }
         Ok(Next::Continue)
     }
 
@@ -261,7 +268,8 @@ impl Shell {
         let session = std::mem::replace(&mut self.session, successor);
         let was_in_transaction = session.in_transaction();
         let jobs = JobView::new();
-        let view = View { settings, judge, jobs: jobs.clone(), is_paging: self.is_paging.clone() };
+        let (is_paging, headings) = (self.is_paging.clone(), self.headings.clone());
+        let view = View { settings, judge, jobs: jobs.clone(), is_paging, headings };
         let work = tokio::spawn(execute(session, sql.to_owned(), view));
         let Some(ended) = self.end_of(work, &jobs).await else {
             let may_commit = self.database.parse(sql).is_ok_and(|parsed| {
@@ -352,6 +360,7 @@ async fn stopped(work: JoinHandle<impl Sized>) {
 
 /// The state that a statement's task needs in order to show its result.
 struct View {
+    headings: Headings,
     settings: Settings,
     judge: Arc<Judge>,
     jobs: Arc<JobView>,
@@ -412,7 +421,7 @@ async fn print_result(
         .then(|| QueryProgress::start(session.database().clone()));
     let parsed =
         session.database().parse(sql).map_err(|error| ShellError::statement(&error, sql))?;
-    let files = Arc::new(files::StatementFiles::new());
+    let files = Arc::new(files::StatementFiles::new(view.headings.clone()));
     let parsed = parsed.with_files(files.clone()).with_judge(view.judge.clone());
     let judged = session.database().judge_definition(&parsed).await;
     judged.map_err(|error| ShellError::statement(&error, sql))?;
@@ -434,7 +443,9 @@ async fn print_result(
     let mut screen = Screen::new(settings, progress, view.is_paging.clone());
     let mut rows = None;
     let mut first_cell = None;
-    if !result.columns.is_empty() {
+    if let Some(file) = &settings.copy {
+        rows = Some(copy::write_rows(&mut result, sql, &mut screen, file).await?);
+    } else if !result.columns.is_empty() {
         let mut style = settings.style();
         style.dialect.get_or_insert(session.database().dialect());
         // A description of the schema is useful only with all its columns.
@@ -526,11 +537,6 @@ fn remark(
         }
     }
     out.flush()
-}
-
-/// A count with its noun: `1 row`, `2 rows`.
-fn plural(count: u64, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 fn milliseconds(took: Duration) -> String {

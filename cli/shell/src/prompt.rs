@@ -185,11 +185,25 @@ async fn prepare(shell: &Shell, assistant: &mut EditorHelper, splitter: &Splitte
 /// Fetches the names for completion. Keeps the previous names if the servers do not answer.
 async fn learn_names(shell: &Shell, assistant: &mut EditorHelper) {
     if let Ok(catalog) = timeout(NAMES_WAIT, shell.database.catalog()).await {
+        if assistant.names.system.is_empty() || assistant.names.system_dialect != catalog.dialect {
+            learn_system(shell, &mut assistant.names).await;
+        }
         assistant.names.set_tables(&catalog);
     }
     let databases = shell.database.databases().clone();
     if let Ok(Ok(names)) = timeout(NAMES_WAIT, databases.list()).await {
         assistant.names.databases = names;
+    }
+}
+
+async fn learn_system(shell: &Shell, names: &mut crate::editor::Names) {
+    let mut session = shell.database.session();
+    let columns = async { session.execute(crate::describe::SYSTEM_COLUMNS).await?.collect().await };
+    let Ok(Ok(rows)) = timeout(NAMES_WAIT, columns).await else { return };
+    (names.system, names.system_dialect) = (Default::default(), shell.database.dialect());
+    for row in rows {
+        let [schema, table, column] = [0, 1, 2].map(|at| row[at].to_string().to_lowercase());
+        names.system.entry(schema).or_default().entry(table).or_default().push(column);
     }
 }
 

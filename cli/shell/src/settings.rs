@@ -21,6 +21,8 @@ pub struct Settings {
     pub pager: bool,
     /// The file set by `\o`. `None` means standard output.
     pub output: Option<Arc<File>>,
+    /// Replaces the row format by one of `COPY`.
+    pub copy: Option<crate::copy::Delimited>,
     /// Whether the output has a binary file already.
     has_binary: Arc<AtomicBool>,
 }
@@ -34,6 +36,7 @@ impl Settings {
             timing,
             pager: false,
             output: None,
+            copy: None,
             has_binary: Arc::default(),
         }
     }

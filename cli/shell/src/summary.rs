@@ -47,7 +47,10 @@ pub async fn of(session: &mut Session, source: &str, judge: Judge) -> Result<Vec
 }
 
 async fn scan(session: &mut Session, query: &str, judge: Judge) -> Result<Vec<Row>, Error> {
-    let parsed = session.database().parse(query)?.with_files(Arc::new(StatementFiles::new()));
+    let parsed = session
+        .database()
+        .parse(query)?
+        .with_files(Arc::new(StatementFiles::new(Default::default())));
     let parsed = parsed.with_judge(Arc::new(judge));
     let mut result = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await?;
     let mut summaries = vec![Summary::default(); result.columns.len()];

@@ -9,6 +9,7 @@ use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::names::in_catalog;
+use meridian_command::output::plural;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::output::{Heading, Printer, RowFormat, Style};
 use meridian_command::private_files::{self, Replacement};
@@ -119,9 +120,9 @@ async fn write(
     before_rows.iter().try_for_each(|statement| writeln!(out, "{statement};"))?;
     if !arguments.schema_only {
         let rows = write_rows(snapshot, &tables, &mut out, arguments.csv.as_deref()).await?;
-        let rows = HumanCount(rows);
         let at = timestamp_text(snapshot.reads.timestamp());
-        eprintln!("{rows} rows of {} tables, as of {at}", tables.len());
+        let (rows, tables) = (plural(HumanCount(rows), "row"), plural(tables.len(), "table"));
+        eprintln!("{rows} of {tables}, as of {at}");
     }
     after_rows.iter().try_for_each(|statement| writeln!(out, "{statement};"))?;
     for Broken { problem, statement } in broken {

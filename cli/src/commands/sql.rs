@@ -141,7 +141,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let Arguments { mut target, temporary, choice, faults, sources, format, tables, .. } =
         arguments;
     arguments.loading.check_files(tables.len())?;
-    let tables = tables
+    let mut tables = tables
         .iter()
         .map(|file| table_of(file, &arguments.loading, !target.is_given()))
         .collect::<Result<Vec<Options>, Exit>>()?;
@@ -174,11 +174,19 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let memory = database.databases().query_memory();
     memory.set_limit(arguments.query_memory_bytes);
     memory.set_disk_limit(arguments.query_disk_bytes);
+    // Standard output has only the results of a script.
+    let print = if is_prompt { print_line } else { print_message };
+    let headings = meridian_import::Headings::default();
+    for table in &mut tables {
+        table.headings = headings.clone();
+        import(&database, table, print).await?;
+    }
+    // A file comes before a sheet with its name.
     for table in &tables {
-        // Standard output has only the results of a script.
-        import(&database, table, if is_prompt { print_line } else { print_message }).await?;
+        meridian_import::import_other_sheets(&database, table, print).await?;
     }
     let mut shell = Shell::new(database, ClockView::of(&opened), format);
+    shell.headings = headings;
     shell.set_insert_dialect(arguments.insert_dialect);
     let mut ended = Ok(());
     if is_prompt {

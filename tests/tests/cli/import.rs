@@ -228,7 +228,7 @@ fn a_table_is_created_from_parquet_and_from_a_pipe() {
     let mut piped = universe.command("import");
     piped.args(["--create", "--table", "days", "/dev/stdin"]);
     let ended = feed(&mut piped, "day\n2/1/2024\n1/31/2024\nNA\n2/1/2024\n");
-    assert!(ended.stderr.contains("'NA' is NULL in day"), "{}", ended.stderr);
+    assert!(!ended.stderr.contains("'NA'"), "{}", ended.stderr);
     let days = universe.query("SELECT rowid, * FROM days ORDER BY rowid");
     assert_eq!(days, ["1,2024-02-01", "2,2024-01-31", "3,", "4,2024-02-01"]);
 }

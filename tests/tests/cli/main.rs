@@ -29,6 +29,7 @@ mod masters;
 mod metrics;
 mod past;
 mod prompt;
+mod prompt_files;
 mod restores;
 mod round_trips;
 mod server;

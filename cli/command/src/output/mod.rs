@@ -255,6 +255,12 @@ impl<'w> Printer<'w> {
     }
 }
 
+/// A count with its noun: `1 row`, `2 rows`.
+pub fn plural(count: impl fmt::Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -32,6 +32,17 @@ pub struct Design {
     pub remarks: Vec<String>,
     /// `None` if the import must read the file.
     pub converted: Option<Converted>,
+    pub sources: Vec<Source>,
+}
+
+/// What a file says about one of its columns.
+#[derive(Clone)]
+pub struct Source {
+    pub name: String,
+    /// The text in the header.
+    pub heading: String,
+    /// `None` unless the cells have decided the type.
+    pub guess: Option<TypeGuess>,
 }
 
 /// All rows of a file, in its order.
@@ -70,6 +81,7 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let Named { mut format, columns, mut remarks } =
         names::read(&document, &request.format, request.keeps_script).map_err(ReadError::File)?;
     format.value_format.is_for_new_table = true;
+    format.completes_rows = !request.may_reject;
     let target =
         |new: &NewColumn| Target::new(&new.name, new.declared.unwrap_or(Type::String(None)));
     let targets = columns.iter().map(target).collect();
@@ -83,8 +95,10 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let key = keys.finish().map_err(|error| ReadError::File(unreadable(error)))?;
     let table = Arc::make_mut(&mut input.columns);
     // A sheet often has a margin.
-    for (margin, _) in
-        columns.iter().zip(&guesses).filter(|(new, guess)| new.is_unnamed && guess.is_empty())
+    for (margin, _) in columns
+        .iter()
+        .zip(&guesses)
+        .filter(|(new, guess)| new.heading.is_empty() && guess.is_empty())
     {
         input
             .format
@@ -109,7 +123,13 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     };
     let is_sorted = key.is_none_or(|key| key.ascends);
     let converted = spool.map(|spool| Converted { rows, spool, is_sorted });
-    Ok(Design { input, statement, remarks, converted })
+    let source = |((new, guess), origin): ((NewColumn, TypeGuess), &Origin)| Source {
+        name: new.name,
+        heading: new.heading,
+        guess: matches!(origin, Origin::Cells).then_some(guess),
+    };
+    let sources = columns.into_iter().zip(guesses).zip(&origins).map(source).collect();
+    Ok(Design { input, statement, remarks, converted, sources })
 }
 
 /// Applies `--type`.

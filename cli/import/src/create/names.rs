@@ -30,8 +30,8 @@ pub struct NewColumn {
     pub synonym: Option<String>,
     /// The type, if the file declares one.
     pub declared: Option<Type>,
-    /// Whether the header has no name for the column.
-    pub is_unnamed: bool,
+    /// The text in the header, without the spaces around it.
+    pub heading: String,
 }
 
 pub fn read(document: &Document, format: &Format, keeps_script: bool) -> Result<Named, String> {
@@ -61,9 +61,11 @@ fn of_header(
     keeps_script: bool,
 ) -> Result<Named, String> {
     format.no_header |= !format.columns.is_empty() && !format.header;
-    let Guess { dialect, first, title, comments } = layout::guess(&mut lines, &format)?;
+    let Guess { dialect, first, has_years, title, comments } =
+        layout::guess(&mut lines, &format, width > 0)?;
     if !format.header
         && !format.no_header
+        && !has_years
         && let Some(cell) = first.cells.iter().find(|cell| is_data(*cell))
     {
         return Err(format!(
@@ -88,11 +90,11 @@ fn of_header(
     let synonyms = restore_script(&mut format.columns, &written, &format.map, keeps_script);
     let mut columns = Vec::new();
     for ((name, written), synonym) in format.columns.iter_mut().zip(written).zip(synonyms) {
-        let is_unnamed = written.trim().is_empty();
-        if is_unnamed && is_listed {
+        let heading = written.trim().to_owned();
+        if heading.is_empty() && is_listed {
             name.clear();
         } else if !name.is_empty() {
-            columns.push(NewColumn { name: name.clone(), synonym, declared: None, is_unnamed });
+            columns.push(NewColumn { name: name.clone(), synonym, declared: None, heading });
         }
     }
     let skipped = Remarks::default();
@@ -102,6 +104,9 @@ fn of_header(
             &format!("read as the header, because it has the cells of a row; {option}"),
             first.line,
         );
+    }
+    if has_years && !format.header && !format.no_header {
+        skipped.add("read as a header with years; --no-header makes it a row", first.line);
     }
     format.map.clear();
     format.header = !format.no_header;
@@ -150,7 +155,7 @@ fn of_objects(
         name: name.clone(),
         synonym: synonyms[index].clone(),
         declared: declared.get(index).map(|(_, data_type)| *data_type),
-        is_unnamed: false,
+        heading: Some(written[index].trim()).filter(|of| !of.is_empty()).unwrap_or(name).to_owned(),
     };
     let columns =
         names.iter().enumerate().filter(|(_, name)| !name.is_empty()).map(column).collect();

@@ -5,7 +5,7 @@ use crate::columns::Target;
 use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{RawRow, RejectedRow};
 use crate::values::guess::{FLOAT_DIGITS, TypeGuess, is_data};
-use crate::values::numbers::{is_digits, may_group, significant};
+use crate::values::numbers::{Notation, Number, is_digits, may_group, significant};
 use crate::values::parser::USUAL_NULLS;
 use crate::values::shape::Shape;
 use sql::json::{Json, Numbers};
@@ -19,11 +19,13 @@ const TOTALS: &[&str] = &[
 ];
 /// The most rows of totals that a remark lists.
 const TOTALS_MAX: usize = 20;
-/// Parts of the names of columns with dates.
-const DATE_NAMES: &[&str] = &["date", "day", "datum", "fecha", "born", "time", "_at", "due"];
-/// The numbers that spreadsheets give to the days from 1927 to 2064, and from 2017 to 2030.
+/// The starts or ends of words in the names of columns with dates.
+const DATE_NAMES: &[&str] =
+    &["date", "day", "datum", "fecha", "born", "time", "due", "created", "updated", "modified"];
+/// The ends of the names of columns in which `1.10` is not `1.1`.
+const LABEL_NAMES: &[&str] = &["version", "release", "code", "chapter", "section"];
+/// The numbers that spreadsheets give to the days from 1927 to 2064.
 const DAYS: Range<f64> = 10_000.0..60_000.0;
-const RECENT_DAYS: Range<f64> = 42_736.0..47_849.0;
 
 pub struct Notes {
     pub columns: Vec<ColumnNotes>,
@@ -39,6 +41,12 @@ pub struct Notes {
 pub struct ColumnNotes {
     /// The first cell with each [`Change`].
     changed: [Option<String>; 3],
+    /// A bit for each whole part that occurs as in `3.9`, and as in `3.10`. Versions have both.
+    majors: [u64; 2],
+    /// The first time without a zone, and whether another has one.
+    zones: (Option<u64>, bool),
+    /// The first `NO`, and whether a cell is true.
+    truths: (Option<u64>, bool),
     numbers: u64,
     sum: f64,
     /// The last number, with its line.
@@ -50,9 +58,9 @@ pub struct ColumnNotes {
 enum Change {
     /// The last digits are rounded, or a point separates thousands.
     Number,
-    /// The cell has another notation than SQL's.
+    /// A sign is dropped or can have another meaning, as in `5%`, `1,250`, `(12)` and `2E5`.
     Notation,
-    /// It only loses zeros or gains a zone.
+    /// It loses the zero of `3.10`.
     Look,
 }
 
@@ -70,10 +78,28 @@ impl Change {
         match shape {
             _ if is_rounded || is_huge || is_grouped => Some(Change::Number),
             _ if matches!(cell.kind, Kind::Word | Kind::Decimal) => None,
-            Some(shape) => (!shape.keeps_look(text)).then_some(Change::Look),
-            None => Some(Change::Notation),
+            Some(Shape::Decimal) => {
+                matches!(text.as_bytes(), [.., b'.', b'1'..=b'9', b'0']).then_some(Change::Look)
+            }
+            Some(_) => None,
+            None if matches!(value, Value::Date(_) | Value::Timestamp(_)) => None,
+            None => {
+                let is_unclear = match Number::of(text.trim()).notation() {
+                    Some(Notation::Either) => true,
+                    // In quotes, it may be a list.
+                    Some(Notation::Comma) => cell.kind == Kind::Quoted,
+                    _ => text.split_once('E').is_some_and(|(a, b)| is_digits(a) && is_digits(b)),
+                };
+                (is_unclear || text.contains(['%', '('])).then_some(Change::Notation)
+            }
         }
     }
+}
+
+/// Whether a zone follows the time of day.
+fn has_zone(text: &str) -> bool {
+    let time = text.split_once(':').map_or("", |(_, time)| time);
+    time.contains(['Z', '+', '-', '/']) || time.ends_with("UTC") || time.ends_with("GMT")
 }
 
 /// Finds a number that a JSON document has had rounded.
@@ -90,7 +116,11 @@ impl ColumnNotes {
             Value::Int64(number) => self.add_number(*number as f64, line),
             Value::Float64(number) => self.add_number(*number, line),
             Value::Numeric(units) => self.add_number(sql::numeric::to_float(*units), line),
-            Value::Bool(_) | Value::Date(_) | Value::Timestamp(_) | Value::Uuid(_) => {}
+            Value::Bool(true) => self.truths.1 = true,
+            Value::Bool(false) if cell.text == "NO" => drop(self.truths.0.get_or_insert(line)),
+            Value::Timestamp(_) if has_zone(cell.text) => self.zones.1 = true,
+            Value::Timestamp(_) => drop(self.zones.0.get_or_insert(line)),
+            Value::Bool(_) | Value::Date(_) | Value::Uuid(_) => {}
             Value::Json(_) if self.changed[Change::Number as usize].is_none() => {
                 let rounded = rounded_number(cell.text).filter(|_| cell.kind != Kind::Text);
                 self.changed[Change::Number as usize] =
@@ -98,6 +128,12 @@ impl ColumnNotes {
                 return;
             }
             _ => return,
+        }
+        let major = 1_u64.checked_shl(self.last.0 as u32).unwrap_or(0);
+        match cell.text.as_bytes() {
+            [.., b'.', _] => self.majors[0] |= major,
+            [.., b'.', b'1' | b'2', b'0'] => self.majors[1] |= major,
+            _ => {}
         }
         let Some(change) = Change::of(cell, shape, value, self.last.0) else { return };
         let changed = &mut self.changed[change as usize];
@@ -125,12 +161,15 @@ impl ColumnNotes {
     }
 
     fn dates_remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
-        let days =
-            if DATE_NAMES.iter().any(|part| name.contains(part)) { DAYS } else { RECENT_DAYS };
+        let is_date = |word: &str| {
+            let has = |part: &&str| word.starts_with(*part) || word.ends_with(*part);
+            word == "at" || word != "update" && DATE_NAMES.iter().any(has)
+        };
+        name.split('_').find(|word| is_date(word))?;
         let (least, most) =
             self.range.filter(|_| self.changed[Change::Notation as usize].is_none())?;
         let wanted = if guess.data_type() == Type::Int64 { "DATE" } else { "TIMESTAMP" };
-        (days.contains(&least) && days.contains(&most)).then(|| {
+        (DAYS.contains(&least) && DAYS.contains(&most)).then(|| {
             format!(
                 "column {name} may hold a spreadsheet's serial numbers of dates; --type \
                  {name}={wanted} --epoch spreadsheet reads them so"
@@ -140,9 +179,24 @@ impl ColumnNotes {
 
     fn remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
         if let Some((line, text)) = guess.obstacle() {
-            return Some(obstacle_remark(name, *line, text));
+            // The author of `00501` means that text.
+            let is_code = text.starts_with('0') && is_digits(text);
+            return (!is_code).then(|| obstacle_remark(name, *line, text));
         }
-        let changed = self.changed.iter().flatten().next()?;
+        if let (Some(line), true) = self.zones {
+            return Some(format!(
+                "column {name} has zones, but not on line {line}; that time is UTC"
+            ));
+        }
+        if let (Some(line), false) = self.truths {
+            return Some(format!(
+                "column {name} is BOOL: 'NO' on line {line} is read as false; --type {name}=STRING keeps the text"
+            ));
+        }
+        let is_label = self.majors[0] & self.majors[1] != 0
+            || LABEL_NAMES.iter().any(|end| name.ends_with(end));
+        let kinds = Change::Look as usize + usize::from(is_label);
+        let changed = self.changed[..kinds].iter().flatten().next()?;
         Some(format!(
             "column {name} is {}: {changed}; --type {name}=STRING keeps the text",
             guess.data_type()
@@ -151,7 +205,6 @@ impl ColumnNotes {
 }
 
 fn obstacle_remark(name: &str, line: u64, text: &str) -> String {
-    let cause = if text.starts_with('0') && is_digits(text) { "the leading zero of " } else { "" };
     // A text with digits is more likely data, and a shortened one would match no cell.
     let null = if text.contains(char::is_numeric) || text.ends_with('…') {
         String::new()
@@ -159,7 +212,7 @@ fn obstacle_remark(name: &str, line: u64, text: &str) -> String {
         format!("{} reads that as NULL, and ", null_option(text))
     };
     format!(
-        "column {name} stays text because of {cause}'{text}' on line {line}; {null}--type \
+        "column {name} stays text because of '{text}' on line {line}; {null}--type \
          {name}=TYPE chooses a type"
     )
 }
@@ -272,7 +325,10 @@ fn null_remarks(targets: &[Target], guesses: &[TypeGuess]) -> Vec<String> {
             !matches!(target.data_type, Type::String(_)) && guess.null_texts.contains(text)
         });
         let names = with_text.map(|(target, _)| &target.name[..]).collect::<Vec<_>>().join(", ");
-        (!names.is_empty()).then(|| {
+        let is_also_text = targets.iter().zip(guesses).any(|(target, guess)| {
+            matches!(target.data_type, Type::String(_)) && guess.null_texts.contains(text)
+        });
+        (is_also_text && !names.is_empty()).then(|| {
             format!("'{text}' is NULL in {names}; it stays text in STRING columns, unless --null names it")
         })
     };

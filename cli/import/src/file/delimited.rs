@@ -5,7 +5,7 @@ use super::layout::{COMMENT, Layout, has_hash_in_cell, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
-use crate::values::guess::{is_data, may_be};
+use crate::values::guess::{is_data, is_number_or_truth, may_be};
 use meridian_command::input::Lines;
 use std::sync::Arc;
 
@@ -19,6 +19,8 @@ pub struct DelimitedRows {
     /// The cells of the header, without the spaces around them.
     header_names: Vec<String>,
     is_sheet: bool,
+    is_for_new_table: bool,
+    completes_rows: bool,
     /// Whether a quote may be an ordinary character, as in most files with tabs.
     doubts_quotes: bool,
     /// The line breaks inside the cells of a sheet so far. They do not start a row.
@@ -52,6 +54,8 @@ impl DelimitedRows {
             matched: Arc::new(matched),
             unnamed: (0..layout.names.len()).filter(is_unnamed).collect(),
             is_sheet,
+            is_for_new_table: format.value_format.is_for_new_table,
+            completes_rows: format.completes_rows,
             doubts_quotes: layout.dialect.delimiter == b'\t' && format.quote.is_none(),
             breaks: layout.header.as_ref().map_or(0, Record::breaks),
             has_hashes: false,
@@ -146,10 +150,15 @@ impl DelimitedRows {
             }
             let has_more =
                 found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
-            let has_other_cells = found < width || has_more;
+            let mut has_other_cells = found < width || has_more;
             if has_other_cells && record.breaks() == 0 && self.may_be_comment(&record.raw) {
                 remarks.add(COMMENT, record.line);
                 continue;
+            }
+            if self.lacks_last_cells(&record) {
+                (found..width).for_each(|_| record.cells.push(Kind::Bare, ""));
+                remarks.add("the last cells are missing, and count as empty", record.line);
+                has_other_cells = false;
             }
             self.has_hashes |= !has_other_cells && has_hash_in_cell(&record.raw);
             if self.repeats_header(&record, remarks)? {
@@ -169,6 +178,16 @@ impl DelimitedRows {
                 None => Ok(Some(RawRow { line, raw, cells, matched: self.matched.clone() })),
             };
         }
+    }
+
+    /// Whether a short line is a row. A footer, or a piece of a row that a line break has divided,
+    /// is mostly shorter.
+    fn lacks_last_cells(&self, record: &Record) -> bool {
+        let width = self.matched.column_indexes.len();
+        self.completes_rows
+            && (width.div_ceil(2).max(2)..width).contains(&record.cells.spans.len())
+            && record.breaks() == 0
+            && !record.raw.starts_with('#')
     }
 
     /// Among rows that begin like it, a line with other cells is a damaged row.
@@ -191,6 +210,7 @@ impl DelimitedRows {
                 (Kind::Bare, "") => Kind::Bare,
                 (Kind::Bare, _) => Kind::Word,
                 (_, text) if loses_look_as_number(text) => Kind::Text,
+                (_, text) if self.is_for_new_table && is_number_or_truth(text) => Kind::Text,
                 _ => Kind::Bare,
             };
         }

@@ -157,6 +157,21 @@ impl Document {
     }
 }
 
+/// The visible sheets with a table, after the first. Other files have none.
+pub fn other_sheets(path: &Path) -> Vec<String> {
+    let workbook = std::fs::File::open(path).ok().and_then(|file| Workbook::open(file).ok());
+    let Some(mut workbook) = workbook else { return Vec::new() };
+    let mut names = workbook.choose(None).unwrap_or_default();
+    if names.len() > 1 {
+        // The import of a damaged sheet names the cause.
+        names.retain(|name| {
+            let sheet = workbook.csv(name, &Format::default());
+            sheet.map_or(true, |sheet| sheet.is_some_and(|sheet| sheet.holds_table))
+        });
+    }
+    names.into_iter().skip(1).collect()
+}
+
 fn first_sheet<T>(
     source: &Source,
     format: &Format,

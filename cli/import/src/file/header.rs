@@ -3,21 +3,34 @@
 
 use super::cells::Cell;
 use super::records::Record;
-use crate::values::guess::is_data;
+use crate::values::guess::{is_data, is_number_or_truth};
 use crate::values::parser::USUAL_NULLS;
+
+const YEARS: std::ops::RangeInclusive<i32> = 1800..=2100;
 
 /// Returns the position of the header among the first records. An invalid line has no cells; it is
 /// returned if it may be the header.
 ///
 /// # Errors
 /// Two lines can be the header.
-pub fn find(records: &[Record]) -> Result<usize, String> {
+pub fn find(records: &[Record], is_sheet: bool) -> Result<usize, String> {
     let found = first_wide(records).unwrap_or(0);
     let (above, line, below) = (&records[..found], &records[found], &records[found + 1..]);
     // Only numbers or dates below a line show that it is the header, and not the first row.
     let has_data = below.iter().any(|row| row.cells.iter().any(is_data));
     let is_row = resembles_rows(line, below);
     let has_rival = above.last().is_some_and(|record| has_names_across(record, line));
+    // A row below a header whose last columns have no name.
+    if let Some(header) = above.last()
+        && (is_sheet || header.cells.spans.len() == line.cells.spans.len())
+        && header.cells.filled() > 1
+        && !header.cells.iter().any(is_data)
+        && line.cells.iter().any(is_data)
+        && below.first().is_none_or(|next| has_same_kinds(line, next))
+        && !names_years(line, below)
+    {
+        return Ok(found - 1);
+    }
     if has_data && !is_row && !has_rival {
         return Ok(found);
     }
@@ -43,6 +56,36 @@ pub fn find(records: &[Record]) -> Result<usize, String> {
             line.line - 1
         )),
     }
+}
+
+/// Whether two records have their numbers, and their dates, in the same columns.
+fn has_same_kinds(one: &Record, other: &Record) -> bool {
+    let kind = |cell: Cell<'_>| (is_data(cell), is_number_or_truth(cell.text.trim()));
+    let is_present = |cell: &Cell<'_>| !is_missing(cell.text.trim());
+    let mut pairs = one.cells.iter().zip(other.cells.iter());
+    pairs.all(|(one, other)| !is_present(&one) || !is_present(&other) || kind(one) == kind(other))
+}
+
+/// Whether a line has a name, and its only numbers are years in order, above other numbers.
+pub fn names_years(line: &Record, below: &[Record]) -> bool {
+    let year =
+        |cell: Cell<'_>| cell.text.trim().parse::<i32>().ok().filter(|of| YEARS.contains(of));
+    let numbers = || line.cells.iter().enumerate().filter(|(_, cell)| is_data(*cell));
+    let Some(years) = numbers().map(|(_, cell)| year(cell)).collect::<Option<Vec<i32>>>() else {
+        return false;
+    };
+    let has_steps =
+        |sign: i32| years.windows(2).all(|of| (1..=50).contains(&((of[1] - of[0]) * sign)));
+    let cells =
+        below.iter().flat_map(|row| numbers().filter_map(|(at, _)| row.cells.iter().nth(at)));
+    let (likely, others): (Vec<_>, Vec<_>) =
+        cells.filter(|cell| is_data(*cell)).partition(|cell| year(*cell).is_some());
+    let is_clear = match years.len() {
+        1 => likely.is_empty() && line.cells.filled() > 1,
+        2 => line.cells.spans.len() > 2,
+        _ => true,
+    };
+    is_clear && (has_steps(1) || has_steps(-1)) && others.len() > likely.len()
 }
 
 /// Finds the first line that has about as many cells as most lines.

@@ -12,6 +12,7 @@ use super::records::{Dialect, NoRecord, Record, Records};
 use super::{header, json};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
+use crate::values::guess::is_data;
 use meridian_command::input::{Line, Lines};
 use std::cmp::Reverse;
 use std::io::Cursor;
@@ -44,6 +45,8 @@ pub struct Layout {
 
 /// The layout of a file for a new table.
 pub struct Guess {
+    /// Whether the numbers of `first` are years that name columns.
+    pub has_years: bool,
     pub dialect: Dialect,
     /// The header, or else the first row.
     pub first: Record,
@@ -174,6 +177,35 @@ impl Head {
         best.or_else(|| format.header.then(|| (0, self.with_blanks(0, self.regular_dialect()))))
     }
 
+    /// Decides whether [`Format::places`] applies, and then whether the first line is a row.
+    fn with_places(&self, format: &Format, columns: &Columns) -> Result<Format, String> {
+        let names_only_columns = |(index, dialect)| {
+            let names = self.record(index, dialect).cells.texts();
+            let names = || names.iter().map(|name| name.trim()).filter(|name| !name.is_empty());
+            columns.count_known(names()) == names().count()
+        };
+        let mut format = format.clone();
+        if format.places.is_empty()
+            || !format.no_header
+                && self.find_header(&format, columns).is_some_and(names_only_columns)
+        {
+            return Ok(format);
+        }
+        if !format.header && !format.no_header {
+            if !self.record(0, self.regular_dialect()).cells.iter().any(is_data) {
+                let line = self.lines[0].number;
+                return Err(format!(
+                    "line {line} can be a header or a row\nHint: add (HEADER) or (HEADER false)"
+                ));
+            }
+            format.no_header = true;
+        }
+        if format.columns.is_empty() {
+            format.columns = std::mem::take(&mut format.places);
+        }
+        Ok(format)
+    }
+
     /// The records of the lines, each with the index of its first line.
     fn records(&self, dialect: Dialect) -> Vec<(usize, Record)> {
         let mut records = Vec::new();
@@ -242,6 +274,7 @@ fn first_record(lines: &[Line], dialect: Dialect) -> Result<Record, String> {
 /// The file cannot be read, or a required header is missing.
 pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Result<Layout, String> {
     let head = Head::read(lines, format)?;
+    let format = &head.with_places(format, columns)?;
     let given = Some(format.columns.clone()).filter(|names| !names.is_empty());
     let found = if format.no_header { None } else { head.find_header(format, columns) };
     let comments = head.comments.clone();
@@ -278,22 +311,24 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn guess(lines: &mut Lines, format: &Format) -> Result<Guess, String> {
+pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess, String> {
     let head = Head::read(lines, format)?;
     if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
         return Err(reason);
     }
     let dialect = head.regular_dialect();
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
-    let index =
-        indexes[if format.header || format.no_header { 0 } else { header::find(&records)? }];
+    let index = indexes
+        [if format.header || format.no_header { 0 } else { header::find(&records, is_sheet)? }];
     let record = first_record(&head.lines[index..], head.with_blanks(index, dialect))?;
     if head.lines[index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
+    let below = records.partition_point(|other| other.line <= record.line);
+    let has_years = header::names_years(&record, &records[below..]);
     let title =
         records.into_iter().find(|above| above.line < record.line && above.cells.filled() > 1);
-    Ok(Guess { dialect, first: record, title, comments: head.comments })
+    Ok(Guess { dialect, first: record, has_years, title, comments: head.comments })
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.

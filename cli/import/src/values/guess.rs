@@ -136,6 +136,22 @@ impl TypeGuess {
         })
     }
 
+    /// Adds the cells of the same column in another file, as far as they decide the type.
+    pub fn unite(&mut self, other: &TypeGuess) {
+        self.possible.retain(|candidate| other.possible.contains(candidate));
+        self.has_values |= other.has_values;
+        self.has_nested |= other.has_nested;
+        self.has_nan |= other.has_nan;
+        if other.unit.is_some_and(|unit| *self.unit.get_or_insert(unit) != unit) {
+            self.possible.clear();
+        }
+    }
+
+    /// Whether all cells are empty, or texts such as `NA`.
+    pub fn is_blank(&self) -> bool {
+        !self.has_values && !self.has_nan
+    }
+
     /// Whether all cells are empty.
     pub fn is_empty(&self) -> bool {
         !self.has_values && !self.has_nan && self.null_texts.is_empty()
@@ -163,6 +179,12 @@ fn looks_typed(cell: Cell<'_>) -> bool {
 pub fn is_data(cell: Cell<'_>) -> bool {
     [Type::Float64, Type::Timestamp].iter().any(|of| suggests(cell, *of, false))
         && cell.text.contains(|letter: char| letter.is_ascii_digit())
+}
+
+/// Whether a column with only this text would get a type of numbers, or BOOL.
+pub fn is_number_or_truth(text: &str) -> bool {
+    let cell = Cell { kind: Kind::Bare, text };
+    [Type::Bool, Type::Float64, Type::Numeric].iter().any(|of| suggests(cell, *of, false))
 }
 
 /// Whether a cell can be a value of a column in some notation.

@@ -36,15 +36,6 @@ impl Shape {
                 .then_some(Shape::Timestamp),
         }
     }
-
-    /// Whether a text of this shape has the notation of its value.
-    pub fn keeps_look(self, text: &str) -> bool {
-        match self {
-            Shape::Integer | Shape::Float | Shape::Date => true,
-            Shape::Decimal => !text.ends_with('0'),
-            Shape::Timestamp => text.ends_with('Z'),
-        }
-    }
 }
 
 fn digits(bytes: &[u8]) -> usize {

@@ -181,7 +181,7 @@ impl Survey {
                 &column.comma,
                 &column.either,
             ) {
-                (None, Some(comma), _) if *data_type != Type::Int64 => Some((
+                (None, Some(comma), Some(_)) if *data_type != Type::Int64 => Some((
                     format!("'{}' gives column {name} a decimal comma", comma.text),
                     comma.line,
                 )),

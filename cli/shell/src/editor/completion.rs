@@ -9,7 +9,7 @@ use rustyline::completion::{Completer, FilenameCompleter, Pair, unescape};
 use rustyline::{Context, Result};
 use sql::catalog::{Catalog, Dialect};
 use sql::{PartKind, parts_in};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// After more tokens, any word is offered. The time for the grammar can be cubic in their number.
 const TOKENS_MAX: usize = 400;
@@ -20,6 +20,10 @@ const QUOTES: [char; 2] = ['`', '"'];
 pub struct Names {
     /// The tables with their columns. Views have no columns here.
     pub tables: Vec<(String, Vec<String>)>,
+    /// The columns of the system tables, by schema and table, in lower case.
+    pub system: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+    /// The dialect that has those system tables.
+    pub system_dialect: Dialect,
     /// The property graphs, and the labels and the properties of all of them.
     pub graphs: [BTreeSet<String>; 3],
     /// The databases in the universe.
@@ -140,6 +144,9 @@ fn in_statement(
         return if is_file { paths(line, cursor, context) } else { Ok((start, Vec::new())) };
     }
     if text.ends_with('.') {
+        if let Some(tables) = previous(2).and_then(|of| names.system.get(&of.to_lowercase())) {
+            return Ok((start, names.matching(word, tables.keys().map(String::as_str))));
+        }
         let columns = previous(2).and_then(|owner| columns_of(names, line, owner));
         let [graphs, _, properties] = &names.graphs;
         let names_graph = |graph: &String| {
@@ -174,6 +181,10 @@ fn words(names: &Names, symbols: &BTreeSet<Symbol>, word: &str, line: &str) -> V
     if has_table && !has_column || has_column && !word.is_empty() {
         found.extend(names.matching(word, tables(names)));
     }
+    if has_table && !has_column && !word.is_empty() {
+        let schemas = Vec::from_iter(names.system.keys().map(|schema| format!("{schema}.")));
+        found.extend(plain(word, schemas.iter().map(String::as_str)));
+    }
     for (symbol, all) in [Symbol::Graph, Symbol::Label].iter().zip(&names.graphs) {
         let expected = all.iter().filter(|_| symbols.contains(symbol));
         found.extend(names.matching(word, expected.map(String::as_str)));
@@ -207,9 +218,13 @@ fn columns_in<'n>(names: &'n Names, line: &str) -> BTreeSet<&'n str> {
             .iter()
             .any(|part| line[part.range.clone()].trim_matches(QUOTES).eq_ignore_ascii_case(own))
     };
-    let has_any = names.tables.iter().any(|(name, columns)| !columns.is_empty() && is_named(name));
+    let schemas = names.system.iter().filter(|(schema, _)| is_named(schema));
+    let system = schemas.flat_map(|(_, tables)| tables).filter(|(name, _)| is_named(name));
+    let system = Vec::from_iter(system.flat_map(|(_, columns)| columns));
+    let has_any = !system.is_empty()
+        || names.tables.iter().any(|(name, columns)| !columns.is_empty() && is_named(name));
     let tables = names.tables.iter().filter(|(name, _)| !has_any || is_named(name));
-    tables.flat_map(|(_, columns)| columns).map(String::as_str).collect()
+    tables.flat_map(|(_, columns)| columns).chain(system).map(String::as_str).collect()
 }
 
 /// Returns the columns of the table that `owner` refers to. `owner` is a table name or an alias.
@@ -258,7 +273,24 @@ mod tests {
             ("orders".to_owned(), columns(&["id", "total", "zip"])),
         ];
         let graphs = ["sales", "Buyer", "spent"].map(|name| [name.to_owned()].into());
-        Names { tables, graphs, databases: vec!["main".into(), "shop".into()], dialect }
+        let databases = vec!["main".into(), "shop".into()];
+        Names { tables, graphs, databases, dialect, ..Names::default() }
+    }
+
+    #[test]
+    fn system_tables_are_completed() {
+        let mut names = names(Dialect::GoogleSql);
+        let tables = [("sessions".to_owned(), vec!["waits".to_owned()])];
+        names.system.insert("spanner_sys".into(), tables.into());
+        let history = rustyline::history::DefaultHistory::new();
+        for (line, cursor, offered) in [
+            ("SELECT 1 FROM span", 18, "spanner_sys."),
+            ("SELECT 1 FROM SPANNER_SYS.se", 28, "sessions"),
+            ("SELECT wai FROM spanner_sys.sessions", 10, "waits"),
+        ] {
+            let (_, found) = complete(&names, line, cursor, &Context::new(&history)).expect(line);
+            assert_eq!(found[0].replacement, offered);
+        }
     }
 
     #[test]

@@ -63,8 +63,8 @@ pub async fn write(
     };
     let definition = Statements::new(&catalog).table_and_indexes(table).join(";\n");
     println!(
-        "restored table {new_name} with {} rows, as of {}",
-        HumanCount(rows),
+        "restored table {new_name} with {}, as of {}",
+        meridian_command::output::plural(HumanCount(rows), "row"),
         text(chosen.saved.at)
     );
     eprintln!(

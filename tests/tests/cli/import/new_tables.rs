@@ -18,8 +18,9 @@ fn a_remark_names_the_option_that_decides() {
     for (text, guessed, option, decided) in [
         ("k,v\na,5/6/2031\n", "5/6/2031", "--date-format dmy", "2031-06-05"),
         ("k,v\na,7-Jun-31\n", "7-Jun-31", "--years-from 1950", "2031-06-07"),
-        ("k,v\na,2.10\n", "2.1", "--type v=STRING", "2.10"),
-        ("k,v\na,45000\n", "45000", "--type v=DATE --epoch spreadsheet", "2023-03-15"),
+        ("k,v\na,2.9\nb,2.10\n", "2.9|2.1", "--type v=STRING", "2.9|2.10"),
+        ("k,v\na,NO\nb,NA\n", "false|", "--type v=STRING", "NO|NA"),
+        ("k,v\na,2E5\n", "200000", "--type v=STRING", "2E5"),
         ("k,v\n,kg\na,4\n", "kg|4", "--omit-lines 2", "4"),
         ("k,v\nb,4\na,5\nTotal,9\n", "4|5|9", "--omit-lines 4", "4|5"),
         ("k,v\na,9999999.9999999999\n", "10000000", "--type v=STRING", "9999999.9999999999"),
@@ -93,8 +94,10 @@ fn a_remark_shows_the_cell_that_matters() {
     for (text, remark) in [
         ("k\tv\na\t1.251\nb\t1,5\n", "'1.251' on line 2 is read as 1251"),
         ("{\"v\":9007199254740993.5}\n", "'9007199254740993.5' on line 1 is read as"),
-        ("k,v\na,45000.50\n", "is read as 45000.5"),
-        ("k,v\na,10001\nb,02134\n", "the leading zero of '02134' on line 3; --type"),
+        ("k,created\na,45000\n", "--type created=DATE --epoch spreadsheet"),
+        ("k,v\na,(12)\n", "is read as -12"),
+        ("k,v\na,2024-01-01 10:00+02:00\nb,2024-01-01 10:00\n", "not on line 3"),
+        ("land,2020\nNor,5\n", "a header with years"),
         ("k,v\na,1\nb,it's\n", r"--null 'it'\''s'"),
         ("Stock,May\nk,w,v\na,b,2\nc,d,3\n", "--header --skip-lines 0 makes 'Stock,May'"),
     ] {
