@@ -1,7 +1,8 @@
 //! Tests that the `meridian demo` cluster serves clients and operators. No matter how the demo
 //! exits, it leaves no processes behind. After Ctrl-C, it leaves no temporary files either.
 
-use crate::support::{Process, binary, meridian, run};
+use crate::support::skip::skip;
+use crate::support::{Process, binary, feed, meridian, repository, run};
 use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -113,6 +114,52 @@ fn until(what: &str, mut is_so: impl FnMut() -> bool) {
         assert!(began.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
+}
+
+/// Only the ports and the process ids differ from the page.
+#[test]
+fn the_session_of_the_readme_survives_its_leader() {
+    if Command::new("psql").arg("--version").output().is_err() {
+        return skip("psql is not installed");
+    }
+    let page = std::fs::read_to_string(repository().join("README.md")).expect("the page exists");
+    let session = page.split("```console\n").nth(1).and_then(|rest| rest.split("```").next());
+    let (start, typed) = session.and_then(|of| of.split_once("$ psql ")).expect("a session");
+    let _one = alone_here();
+    let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr());
+    let port = port.expect("a free port").to_string();
+    let start = start.replace("127.0.0.1:5432", &port);
+    let command = start.lines().next().and_then(|line| line.strip_prefix("$ meridian demo "));
+    let demo =
+        Demo::start(&Vec::from_iter(command.expect("a demo").split(' ').filter(|of| *of != "&")));
+    let shown = Vec::from_iter(start.lines().filter_map(Node::of));
+    assert_eq!(shown.len(), demo.nodes.len());
+
+    let pid = |node: &Node| node.process.file_name().expect("an id").display().to_string();
+    let typed = typed
+        .replace(
+            &format!("kill -9 {}", pid(&shown[1])),
+            &format!("kill -9 {}", pid(&demo.nodes[1])),
+        )
+        .replace("127.0.0.1:5432", &port)
+        .replace(
+            &format!("--connect {}", shown[0].address),
+            &format!("--connect {}", demo.nodes[0].address),
+        )
+        .replace("\\! meridian", &format!("\\! '{}'", binary().display()));
+    assert!(typed.contains(&format!("kill -9 {}\n", pid(&demo.nodes[1]))), "{typed}");
+    let (arguments, lines) = typed.split_once('\n').expect("statements");
+    let (input, output): (Vec<&str>, Vec<&str>) =
+        lines.lines().partition(|of| of.starts_with("postgres="));
+    let input = input.iter().map(|line| format!("{}\n", &line["postgres=# ".len()..]));
+    let input = input.collect::<String>() + "SHOW RANGES FROM account;\n";
+    let mut psql = Command::new("psql");
+    let printed =
+        feed(psql.args(["-X", "-vON_ERROR_STOP=1"]).args(arguments.split(' ')), &input).ok();
+    let mut printed = Vec::from_iter(printed.lines());
+    assert!(printed.pop().is_some_and(|range| range.ends_with("|g1")), "g1 has the rows");
+    assert_eq!(printed, output);
+    until("n2 has ended", || !demo.nodes[1].runs());
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Types the sessions of the README and the tutorial into a terminal, and compares the screen with
+//! Types the session of the tutorial into a terminal, and compares the screen with
 //! the page.
 //!
 //! A session is the text of a page's `console` blocks. An input follows a prompt, and continues on
@@ -10,11 +10,6 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 const SHELL_PROMPT: &str = "$ ";
-
-#[test]
-fn the_session_of_the_readme_can_be_typed() {
-    type_session("README.md");
-}
 
 #[test]
 fn the_tutorial_can_be_typed() {
