@@ -44,8 +44,8 @@
 //!   `shrink`: reduces a failing run.
 //!
 //! ## What is absent, on purpose
-//! The world does not simulate a write that fails, or network cuts between clients and servers. This crate
-//! runs no SQL: the scenario `sql` is a [`program`] in the crate `meridian-sim-sql`.
+//! The world does not simulate a write that fails. Cuts reach clients only in worlds with shrunk
+//! sizes. This crate runs no SQL: the scenario `sql` is a [`program`] in `meridian-sim-sql`.
 //! Clock errors exceed their bound only in the laboratory, for programs, and in `sickness`.
 
 // A browser has no `timekeeping`, which alone uses some items.
