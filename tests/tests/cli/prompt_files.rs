@@ -132,6 +132,21 @@ fn copy_has_the_options_of_psql() {
 }
 
 #[test]
+fn the_types_of_googlesql_return_through_the_format_text() {
+    let found = rows(shell(
+        &[],
+        &[
+            "CREATE TABLE t (n NUMERIC, a ARRAY<NUMERIC>, j JSON, b BYTES(MAX), o TIME)",
+            r#"INSERT t VALUES (1.25, [2, NULL], JSON '{"bb":1,"c":[]}', b'a', '8:00')"#,
+            "\\copy t to t.txt",
+            "\\copy t from t.txt",
+            "SELECT COUNT(*) AS n, COUNT(DISTINCT FORMAT('%t', (n, a, j, b, o))) AS d FROM t",
+        ],
+    ));
+    assert_eq!(found, "n,d|2,1");
+}
+
+#[test]
 fn copy_in_googlesql_has_the_defaults_of_duckdb() {
     let create = "CREATE TABLE t (id INT PRIMARY KEY, s TEXT)";
     let found = rows(shell(

@@ -51,6 +51,21 @@ fn check_named(options: &CopyOptions, columns: &[String]) -> Result<()> {
     }
 }
 
+/// Converts numbers and documents for the types of GoogleSQL, which store them in another form.
+fn for_googlesql(value: Value, of: &Type) -> Result<Value> {
+    match (value, of.element().unwrap_or(of)) {
+        (Value::Array(elements), of @ (Type::Numeric | Type::Json)) => {
+            let elements = elements.into_iter().map(|element| for_googlesql(element, of));
+            elements.collect::<Result<_>>().map(Value::Array)
+        }
+        (number @ Value::Decimal(_), Type::Numeric) => {
+            Value::parse(&number.to_string(), &tables::Type::Numeric)
+        }
+        (Value::Json(text), Type::Json) => Value::parse(&text, &tables::Type::Json),
+        (value, _) => Ok(value),
+    }
+}
+
 /// The table and the columns that get the rows.
 struct Destination {
     table: Arc<Table>,
@@ -99,9 +114,8 @@ impl Destination {
         }
         let mut row = Row::with_capacity(self.types.len());
         for (field, of) in fields.iter().zip(&self.types) {
-            row.push(
-                field.map_or(Ok(Value::Null), |bytes| read_value(bytes, is_binary, of, context))?,
-            );
+            let read = |bytes| for_googlesql(read_value(bytes, is_binary, of, context)?, of);
+            row.push(field.map_or(Ok(Value::Null), read)?);
         }
         Ok(row)
     }
