@@ -328,7 +328,8 @@ fn null_remarks(targets: &[Target], guesses: &[TypeGuess]) -> Vec<String> {
         let is_also_text = targets.iter().zip(guesses).any(|(target, guess)| {
             matches!(target.data_type, Type::String(_)) && guess.null_texts.contains(text)
         });
-        (is_also_text && !names.is_empty()).then(|| {
+        let is_error = text.ends_with(['!', '?']);
+        ((is_also_text || is_error) && !names.is_empty()).then(|| {
             format!("'{text}' is NULL in {names}; it stays text in STRING columns, unless --null names it")
         })
     };

@@ -173,6 +173,9 @@ fn looks_typed(cell: Cell<'_>) -> bool {
     cell.kind != Kind::Text && has_digits && unit.len() <= 4
         || is_data(cell)
         || suggests(cell, Type::Bool, false)
+        // A code has only digits and points, unlike an amount that a workbook holds as text.
+        || cell.text.contains(|sign: char| !sign.is_ascii_alphanumeric() && sign != '.')
+            && is_number_or_truth(cell.text)
 }
 
 /// Whether a cell is a number or a date, which a header seldom is.

@@ -95,6 +95,8 @@ fn a_remark_shows_the_cell_that_matters() {
         ("k\tv\na\t1.251\nb\t1,5\n", "'1.251' on line 2 is read as 1251"),
         ("{\"v\":9007199254740993.5}\n", "'9007199254740993.5' on line 1 is read as"),
         ("k,created\na,45000\n", "--type created=DATE --epoch spreadsheet"),
+        ("k,v\na,#REF!\nb,2\n", "'#REF!' is NULL in v"),
+        ("{\"v\":\"1,5\"}\n{\"v\":\"2,5\"}\n{\"v\":\"3,5\"}\n", "stays text because of '1,5'"),
         ("k,v\na,(12)\n", "is read as -12"),
         ("k,v\na,2024-01-01 10:00+02:00\nb,2024-01-01 10:00\n", "not on line 3"),
         ("land,2020\nNor,5\n", "a header with years"),
