@@ -165,7 +165,7 @@ lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh
 
 doc: ## the documentation of all crates, warnings are errors
-	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
+	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps --keep-going
 
 book: doc ## the manual and the API documentation as a site with search, in target/book
 	@$(SHARED) bash -c 'scripts/book.sh "$${CARGO_TARGET_DIR:-target}/doc" "$$0"' "$(abspath $(TARGET))/book"

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`answers`] | 200 rows; fresh, false or no samples | each plan gives the rows of the planner without rules, at each isolation level |
 //! | [`costs`] | large; fresh samples | all plans agree, and the chosen one reads about as few rows as the best |
-//! | [`trips`] | 200 rows | ten times the rows take at most twice the round trips |
+//! | `trips` | 200 rows | ten times the rows take at most twice the round trips |
 
 mod schema;
 mod statement;
