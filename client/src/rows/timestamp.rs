@@ -64,13 +64,6 @@ impl From<NanoTimestamp> for TimestampBound {
     }
 }
 
-/// A `TIMESTAMP` can be read as a time to read at, unless it lies before 1970.
-impl FromValue for Timestamp {
-    fn from_value(value: &Value) -> Option<Self> {
-        Some(Timestamp::from_micros(value.micros_and_nanos()?.0.try_into().ok()?))
-    }
-}
-
 impl From<NanoTimestamp> for Value {
     fn from(time: NanoTimestamp) -> Value {
         time.to_value()

@@ -155,7 +155,8 @@ async fn a_commit_timestamp_in_a_row_names_its_snapshot() -> anyhow::Result<()> 
     db.insert("prices", [Price { id: 1, cents: 5, changed: NanoTimestamp::default() }]).await?;
     let first: Price = db.query_one("SELECT * FROM prices").await?;
     db.upsert("prices", [Price { cents: 7, ..first }]).await?;
-    let second: details::Timestamp = db.query_scalar("SELECT changed FROM prices").await?;
+    let second: NanoTimestamp = db.query_scalar("SELECT changed FROM prices").await?;
+    let second = details::Timestamp::from(second);
     assert!(second > first.changed.read_timestamp());
     for (time, cents) in [(first.changed.into(), 5), (TimestampBound::ReadTimestamp(second), 7)] {
         let past = db.snapshot(time).await?;

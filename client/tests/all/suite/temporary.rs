@@ -14,7 +14,7 @@ pub async fn a_temporary_table_follows_a_stored_one(db: Arc<Database>) {
     let mut session = db.session();
     session.exec("CREATE TEMP TABLE own (id INT64, n INT64) PRIMARY KEY (id)").await.unwrap();
     for table in ["kept", "own"] {
-        session.exec(&format!("CREATE UNIQUE INDEX {table}_n ON {table} (n)")).await.unwrap();
+        session.exec(format!("CREATE UNIQUE INDEX {table}_n ON {table} (n)")).await.unwrap();
     }
     for step in 0..24_i64 {
         let (id, is_block) = (step * 7 % 10, step % 3 == 0);
@@ -35,8 +35,8 @@ pub async fn a_temporary_table_follows_a_stored_one(db: Arc<Database>) {
             session.exec(if step % 2 == 0 { "COMMIT" } else { "ROLLBACK" }).await.unwrap();
         }
         let all = |table| format!("SELECT id, n FROM {table} WHERE n >= 0 ORDER BY n DESC");
-        let kept: Vec<(i64, i64)> = session.query_all(&all("kept")).await.unwrap();
-        assert_eq!(session.query_all(&all("own")).await, Ok(kept), "step {step}");
+        let kept: Vec<(i64, i64)> = session.query_all(all("kept")).await.unwrap();
+        assert_eq!(session.query_all(all("own")).await, Ok(kept), "step {step}");
     }
     assert_ne!(session.query_scalar("SELECT COUNT(*) FROM own").await, Ok(0));
 }
