@@ -215,12 +215,14 @@ async fn begin_read_write(
         }
         _ => Default::default(),
     };
+    let is_optimistic = locks == ReadLockMode::Optimistic
+        || is_repeatable_read && locks == ReadLockMode::Unspecified;
     let begun = gateway.transactions.begin(
         &gateway.ambient,
         &session.database,
         &previous,
         session.regular.as_deref(),
-        Reading { is_repeatable_read, is_optimistic: locks == ReadLockMode::Optimistic },
+        Reading { is_repeatable_read, is_optimistic },
     );
     let open = begun.await?;
     open.is_excluded.store(options.exclude_txn_from_change_streams, Ordering::Relaxed);

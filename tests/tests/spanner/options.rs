@@ -28,7 +28,10 @@ async fn work(
     statements: &[&str],
 ) -> CommitRequest {
     let mode = Mode::ReadWrite(ReadWrite { read_lock_mode: locks.into(), ..Default::default() });
-    let options = Some(TransactionOptions { mode: Some(mode), ..Default::default() });
+    // Without a mode, the level `REPEATABLE_READ` chooses optimistic reads.
+    let isolation_level = if locks == ReadLockMode::Unspecified { 2 } else { 0 };
+    let options =
+        Some(TransactionOptions { mode: Some(mode), isolation_level, ..Default::default() });
     let begin = BeginTransactionRequest { session: session.into(), options, ..Default::default() };
     let id = client.begin_transaction(begin).await.expect("it begins").into_inner().id;
     for (sql, seqno) in statements.iter().zip(1..) {
@@ -56,7 +59,8 @@ async fn an_optimistic_transaction_blocks_nobody_and_is_validated() {
         (["SELECT 1", "INSERT t (a) VALUES (4)"], 4, Err(Code::Aborted)),
         (["SELECT a FROM t", "SELECT a FROM t FOR UPDATE"], 5, Ok(())),
     ] {
-        let commit = work(client, shop, ReadLockMode::Optimistic, &older).await;
+        let locks = [ReadLockMode::Optimistic, ReadLockMode::Unspecified][younger % 2];
+        let commit = work(client, shop, locks, &older).await;
         // This one is younger, so it would wait for a lock of the other.
         let insert = format!("INSERT t (a) VALUES ({younger})");
         let other = work(client, shop, ReadLockMode::Pessimistic, &[&insert]).await;
