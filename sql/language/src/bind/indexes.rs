@@ -9,6 +9,7 @@ use crate::googlesql::parse::expression::name_of;
 use engine::tree::{Expr, ExprKind, JoinKind, Predicate, Rel, Scan};
 use sqlparser::ast;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use tables::catalog::Column;
 
 /// An expression whose values a hidden column stores.
@@ -110,6 +111,23 @@ fn guarded(value: &Expr) -> Option<(Vec<Expr>, &Expr)> {
 
 /// Replaces each of the `values` by its column, in the conditions that see the rows of its scan.
 pub(super) fn read_stored(rel: &mut Rel, values: &[Indexed]) {
+    read_own(rel, values);
+    rel.each_expr_mut(&mut |expr| {
+        let mut open = vec![expr];
+        while let Some(expr) = open.pop() {
+            if !matches!(expr.kind, ExprKind::Subquery(_)) {
+                open.extend(expr.operands_mut());
+            } else if let ExprKind::Subquery(query) = &mut expr.kind
+                // A shared subquery must stay one, so that it runs once.
+                && let Some(query) = Arc::get_mut(query)
+            {
+                read_stored(&mut query.rel, values);
+            }
+        }
+    });
+}
+
+fn read_own(rel: &mut Rel, values: &[Indexed]) {
     match rel {
         Rel::Scan(scan) => {
             // The predicates must look like the conditions.
@@ -119,27 +137,27 @@ pub(super) fn read_stored(rel: &mut Rel, values: &[Indexed]) {
                 .for_each(|predicate| replace(&mut predicate.conjuncts, &plain));
         }
         Rel::Filter { input, conditions } => {
-            read_stored(input, values);
+            read_own(input, values);
             let own = conditions.clone();
             replace_all(conditions, (&[input], &own), values);
         }
         Rel::Join(join) => {
-            read_stored(&mut join.left, values);
-            read_stored(&mut join.right, values);
+            read_own(&mut join.left, values);
+            read_own(&mut join.right, values);
             let own = join.on.clone();
             replace_all(&mut join.on, (&[&join.left, &join.right], &own), values);
         }
         Rel::Map { input, columns } => {
-            read_stored(input, values);
+            read_own(input, values);
             let whole = columns.iter_mut().map(|(_, value)| value);
             whole.for_each(|value| {
                 replace_all(std::slice::from_mut(value), (&[input], &[]), values)
             });
         }
         Rel::Aggregate { input, .. } | Rel::Window { input, .. } | Rel::Order { input, .. } => {
-            read_stored(input, values)
+            read_own(input, values)
         }
-        Rel::Union { inputs, .. } => inputs.iter_mut().for_each(|(of, _)| read_stored(of, values)),
+        Rel::Union { inputs, .. } => inputs.iter_mut().for_each(|(of, _)| read_own(of, values)),
         _ => {}
     }
 }
