@@ -2,7 +2,6 @@
 //! and `RESERVOIR` those with the least numbers.
 
 use super::Binder;
-use crate::googlesql::bind::conversions::{convert, cost};
 use crate::googlesql::bind::{signature, syntax};
 use engine::tree::{Expr, ExprKind, Rel, SortKey};
 use scalar::order::Comparison::{GreaterOrEqual, Less, LessOrEqual};
@@ -57,15 +56,16 @@ impl Binder<'_> {
 
     /// Binds a percentage as a number from 0 to 1.
     fn share(&mut self, percent: &ast::Expr) -> Result<Expr> {
+        let hint = self.environment.postgres.map_or(HINT, |_| "write TABLESAMPLE BERNOULLI (10)");
         let percent = self.constant("TABLESAMPLE", percent)?;
-        if cost(&percent, &Type::Float64).is_none() {
-            return Err(Error::type_error(PERCENT_RULE).with_hint(HINT));
+        if !self.dialect.converts(&percent, &Type::Float64) {
+            return Err(Error::type_error(PERCENT_RULE).with_hint(hint));
         }
-        let percent = convert(percent, &Type::Float64, None)?;
+        let percent = self.convert(percent, &Type::Float64)?;
         if let ExprKind::Literal(literal) = &percent.kind
             && !matches!(literal, Datum::Float64(0.0..=100.0))
         {
-            return Err(Error::new(Code::InvalidArgument, PERCENT_RULE).with_hint(HINT));
+            return Err(Error::new(Code::InvalidArgument, PERCENT_RULE).with_hint(hint));
         }
         let number = |value: f64| Expr::literal(value, Type::Float64);
         let bound = |comparison, value| Expr::compare(comparison, percent.clone(), number(value));

@@ -9,8 +9,9 @@ use sqlparser::ast::{
     self, AccessExpr, Cte, Distinct, Expr, FunctionArguments, Ident, Join, JoinConstraint,
     JoinOperator, LimitClause, NamedWindowDefinition, NamedWindowExpr, ObjectName, OrderByExpr,
     OrderByOptions, Query, SelectItem, SelectItemQualifiedWildcardKind, SetExpr, SetOperator,
-    SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableWithJoins, Value,
-    WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, With,
+    SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableSample, TableSampleKind,
+    TableSampleMethod, TableSampleModifier, TableSampleQuantity, TableSampleUnit, TableWithJoins,
+    Value, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, With,
 };
 use tables::catalog::claims::RowLock;
 use tables::postgres::SqlState;
@@ -546,7 +547,34 @@ impl Parser<'_> {
         self.facts.hints.locks_exclusively |= hints.locks_exclusively;
         name.last_mut().into_iter().for_each(|table| hints.mark(&mut table.value));
         let alias = self.alias()?;
-        self.refuse("tablesample").map(|()| table(name, alias))
+        let mut factor = table(name, alias);
+        if let TableFactor::Table { sample, .. } = &mut factor
+            && self.eat("tablesample")
+        {
+            *sample = Some(TableSampleKind::AfterTableAlias(self.sample()?.into()));
+        }
+        Ok(factor)
+    }
+
+    /// What follows `TABLESAMPLE`. Tables have no blocks, so `SYSTEM` also draws each row.
+    fn sample(&mut self) -> Result<TableSample> {
+        let (name, unit) = if self.eat("bernoulli") || self.eat("system") {
+            (Some(TableSampleMethod::Bernoulli), TableSampleUnit::Percent)
+        } else if self.eat("spanner . reservoir") {
+            (None, TableSampleUnit::Rows)
+        } else {
+            return Err(self.refusal("this method of TABLESAMPLE"));
+        };
+        let value = self.enclosed(Self::expr)?;
+        self.refuse("repeatable")?;
+        Ok(TableSample {
+            modifier: TableSampleModifier::TableSample,
+            name,
+            quantity: Some(TableSampleQuantity { value, unit: Some(unit), parenthesized: true }),
+            seed: None,
+            bucket: None,
+            offset: None,
+        })
     }
 
     fn note_table(&mut self, name: &[Ident]) {
