@@ -118,6 +118,8 @@ fn mutations_are_counted_as_in_cloud_spanner() {
     assert_eq!(partitions("SELECT id FROM k WHERE c > 1"), "ok");
     assert_has(&partitions("SELECT id FROM k ORDER BY c"), "not root partitionable");
     assert_has(&partitions("SELECT a.id FROM k a JOIN k b USING (c)"), "not root partitionable");
+    let beside_all = "SELECT id FROM k WHERE c > (SELECT AVG(c) FROM k)";
+    assert_has(&partitions(beside_all), "not root partitionable");
 }
 
 #[test]

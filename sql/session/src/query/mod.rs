@@ -18,6 +18,7 @@ mod ambient;
 pub(crate) mod cache;
 mod caller;
 mod command;
+mod directories;
 pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;

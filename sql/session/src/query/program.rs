@@ -9,7 +9,6 @@ use super::result::{Command, ResultSet, RowStream};
 use super::statistics::{Knowing, Plans};
 use crate::postgres::State;
 use crate::system;
-use engine::tree::Rel;
 use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -86,12 +85,7 @@ impl Program {
             bound;
         let parameters = parameter_uses(&tree.rel);
         let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
-        let (mut gathers_rows, mut scanned) = (false, std::collections::BTreeSet::new());
-        tree.rel.each(&mut |rel| {
-            let is_step = matches!(rel, Rel::Filter { .. } | Rel::Map { .. } | Rel::Join(_));
-            gathers_rows |= !is_step && !rel.inputs().is_empty();
-            gathers_rows |= matches!(rel, Rel::Scan(scan) if !scanned.insert(scan.table.id()));
-        });
+        let gathers_rows = super::directories::gathers_rows(&tree.rel);
         let plan = Arc::new(Plan::informed(&tree, settings, Statistics::default())?);
         let is_settled = plan.tables().is_empty() || plan.reads_single_key();
         let others = (!is_settled).then(|| Plans::new(tree, settings));
