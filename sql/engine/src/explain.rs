@@ -171,6 +171,7 @@ impl Printer<'_> {
                     Keep::All => None,
                     Keep::Distinct => Some("distinct"),
                     Keep::Nearest { .. } => Some("nearest"),
+                    Keep::Cheapest { .. } => Some("cheapest"),
                 };
                 ("Recursion", Vec::from_iter(rule.map(str::to_owned)))
             }

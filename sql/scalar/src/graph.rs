@@ -48,7 +48,7 @@ pub struct Layout {
 /// A value that the elements of one or more tables have.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Slot {
-    /// The name of a property. It is empty for a part of a key.
+    /// The name of a property. It is empty for a part of a key, and for a dynamic column.
     pub name: String,
     /// The type.
     pub of: Type,
@@ -73,6 +73,10 @@ pub struct TableLayout {
     pub ends: Option<[(usize, Vec<usize>); 2]>,
     /// The properties, sorted.
     pub properties: Vec<usize>,
+    /// The slot with a further label of each element.
+    pub dynamic_label: Option<usize>,
+    /// The slot with a JSON object of further properties.
+    pub dynamic_properties: Option<usize>,
 }
 
 impl TableLayout {
@@ -88,7 +92,19 @@ impl TableLayout {
 
     /// The slots of an element, in their order.
     pub fn slots(&self) -> impl Iterator<Item = usize> {
-        self.identity().chain(self.properties.iter().copied())
+        self.identity()
+            .chain(self.properties.iter().copied())
+            .chain(self.dynamic_label)
+            .chain(self.dynamic_properties)
+    }
+
+    /// The value of a slot among those of an element.
+    pub(crate) fn value<'d>(
+        &self,
+        values: &'d [Datum],
+        wanted: Option<usize>,
+    ) -> Option<&'d Datum> {
+        self.slots().zip(values).find(|(slot, _)| Some(*slot) == wanted).map(|(_, value)| value)
     }
 }
 

@@ -30,7 +30,7 @@ impl Run {
         let rounds = if self.plan.tables().is_empty() { ROUNDS_MAX } else { READING_ROUNDS_MAX };
         Box::pin(try_stream! {
             let keys = KeySet::with_hasher(FixedState::with_seed(self.hash_seed()));
-            let mut seen = Seen { keys, sightings: Vec::new(), goals: None, bytes: 0 };
+            let mut seen = Seen { keys, sightings: Vec::new(), goals: None, best: Vec::new(), kept: Vec::new(), bytes: 0 };
             let (mut previous_bytes, mut rows) = (0, 0);
             let (mut memory, mut found) = (self.reservation(), Vec::new());
             for round in 0..=rounds + 1 {
@@ -59,6 +59,7 @@ impl Run {
                 if found.is_empty() || seen.is_done(true) {
                     return;
                 }
+                seen.drop_beaten(&mut found);
                 previous_bytes = bytes;
             }
             Err(endless(rounds, "rounds"))?;
@@ -73,10 +74,50 @@ struct Seen {
     sightings: Vec<(usize, i64)>,
     /// The keys that end the recursion and may still get rows, and how many rows each can get.
     goals: Option<(Vec<Vec<u8>>, Option<i64>)>,
+    /// Under `Cheapest`, the best rows of each key, in the order of their costs.
+    best: Vec<Vec<Rank>>,
+    /// Under `Cheapest`, the key and the rank of each row that this round has kept.
+    kept: Vec<(usize, Rank)>,
     bytes: usize,
 }
 
+/// The sort key of a row's cost, its round, and its place in that round.
+type Rank = (Vec<u8>, usize, usize);
+
 impl Seen {
+    /// Enters a row among the best of its key, unless they are enough and cost no more.
+    fn ranks(&mut self, quota: Option<i64>, key: &[Datum], cost: &Datum, round: usize) -> bool {
+        let (index, is_new) = self.keys.insert_full(key_of(key).into());
+        if is_new {
+            self.bytes += self.keys[index].len() + ENTRY_BYTES + size_of::<Vec<Rank>>();
+            self.best.push(Vec::new());
+        }
+        let rank = (key_of(std::slice::from_ref(cost)), round, self.kept.len());
+        let best = &mut self.best[index];
+        let (place, before) = (best.partition_point(|other| *other < rank), best.len());
+        let most = match quota {
+            Some(quota) => quota as usize,
+            None if place == 0 => 1,
+            None => before + usize::from(best[0].0 == rank.0),
+        };
+        if place >= most {
+            return false;
+        }
+        best.insert(place, rank.clone());
+        best.truncate(most);
+        self.bytes += best.len().saturating_sub(before) * (size_of::<Rank>() + rank.0.len());
+        self.kept.push((index, rank));
+        true
+    }
+
+    /// Drops the rows of a round that later ones of it have beaten, before they are extended.
+    fn drop_beaten(&mut self, rows: &mut Vec<Datum>) {
+        let mut kept = self.kept.drain(..);
+        rows.retain(|_| {
+            kept.next().is_none_or(|(key, of)| self.best[key].binary_search(&of).is_ok())
+        });
+    }
+
     /// Counts a row, and returns whether the rule keeps it.
     fn keeps(&mut self, keep: Keep, row: &Datum, round: usize) -> bool {
         let (quota, fields) = match (keep, row.parts().unwrap_or_default()) {
@@ -91,6 +132,10 @@ impl Seen {
                     self.goals = Some((keys, quota.int().ok()));
                 }
                 (quota.int().ok(), &rest[usize::from(has_fault(plants::WRONG_KEEP))..key])
+            }
+            (Keep::Cheapest { key }, [quota, _, rest @ ..]) => {
+                let key_fields = &rest[usize::from(has_fault(plants::WRONG_KEEP))..key];
+                return self.ranks(quota.int().ok(), key_fields, &rest[key + 1], round);
             }
             (_, all) => (Some(1), all),
         };

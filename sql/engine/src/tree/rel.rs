@@ -78,6 +78,12 @@ pub enum Keep {
         /// The number of fields after those two that form the key.
         key: usize,
     },
+    /// As `Nearest` without goals, but a row counts only against those that cost as much or more.
+    /// Its cost is the second field after the key. A NULL quota keeps those of the least cost.
+    Cheapest {
+        /// See `Nearest`.
+        key: usize,
+    },
 }
 
 impl Keep {

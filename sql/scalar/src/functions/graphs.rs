@@ -8,7 +8,7 @@ use crate::order::{compare, write_key};
 use crate::{Call, Datum, Function};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::{BTreeMap, BTreeSet};
-use tables::json::Json;
+use tables::json::{Json, Numbers};
 use tables::{Code, Error, Result};
 
 /// The most repetitions of a quantified pattern, as in Cloud Spanner.
@@ -82,8 +82,7 @@ pub static ELEMENT: Function =
 /// The value of an element's slot, or NULL if its table lacks that. The second argument is the slot.
 pub static SLOT: Function = Function::new("SLOT", |call, of| {
     let ((table, values), wanted) = (layout(call, 0)?.open(&of[0])?, of[1].int()? as usize);
-    let found = table.slots().zip(values).find(|(slot, _)| *slot == wanted);
-    Ok(found.map_or(Datum::Null, |(_, value)| value.clone()))
+    Ok(table.value(values, Some(wanted)).cloned().into())
 })
 .infallible();
 
@@ -113,8 +112,7 @@ pub static DEFINITION_NAME: Function = Function::new("ELEMENT_DEFINITION_NAME", 
 
 /// `LABELS(element)`.
 pub static LABELS: Function = Function::new("LABELS", |call, of| {
-    let labels = &layout(call, 0)?.open(&of[0])?.0.labels;
-    Ok(Datum::Array(labels.iter().map(|label| label[..].into()).collect()))
+    Ok(Datum::Array(labels(layout(call, 0)?, &of[0])?.into_iter().map(Datum::from).collect()))
 })
 .infallible();
 
@@ -122,7 +120,20 @@ pub static LABELS: Function = Function::new("LABELS", |call, of| {
 pub static PROPERTY_NAMES: Function = Function::new("PROPERTY_NAMES", |call, of| {
     let layout = layout(call, 0)?;
     let slots = layout.open(&of[0])?.0.properties.iter();
-    Ok(Datum::Array(slots.map(|slot| layout.slots[*slot].name[..].into()).collect()))
+    let mut names = Vec::from_iter(slots.map(|slot| layout.slots[*slot].name.clone()));
+    names.extend(dynamic_properties(layout, &of[0])?.into_keys());
+    names.sort_by_cached_key(|name| name.to_lowercase());
+    Ok(Datum::Array(names.into_iter().map(Datum::from).collect()))
+})
+.infallible();
+
+/// The member of the document with an element's dynamic properties, by its name.
+pub static DYNAMIC_PROPERTY: Function = Function::new("PROPERTY", |_, of| {
+    let Datum::String(name) = &of[1] else { return Err(unchecked()) };
+    Ok(members(&of[0])
+        .remove(name.as_str())
+        .map(|value| Datum::Json(value.to_string().into()))
+        .into())
 })
 .infallible();
 
@@ -236,6 +247,14 @@ pub static PATH_COUNT: Function = Function::new("PATH_COUNT", |_, of| match of[0
 })
 .taking_null();
 
+/// The cost of an edge, if it is valid.
+pub static COST: Function = Function::new("COST", |_, of| match of[0] {
+    Datum::Int64(1..) | Datum::Numeric(1..) => Ok(of[0].clone()),
+    Datum::Float64(cost) if cost > 0.0 && cost.is_finite() => Ok(of[0].clone()),
+    _ => Err(out_of_range("the COST of an edge must be positive and finite, and not NULL")),
+})
+.taking_null();
+
 /// The body of [`LOWER_BOUND`], with which the binder checks literals.
 ///
 /// # Errors
@@ -259,6 +278,41 @@ fn too_deep() -> Error {
 
 fn layout<'c>(call: &'c Call<'_>, argument: usize) -> Result<&'c Layout> {
     Ok(&call.arguments[argument].graph().ok_or_else(unchecked)?.layout)
+}
+
+/// The declared labels, and the dynamic one, sorted.
+fn labels(layout: &Layout, element: &Datum) -> Result<Vec<String>> {
+    let (table, values) = layout.open(element)?;
+    let mut all = table.labels.clone();
+    if let Some(Datum::String(own)) = table.value(values, table.dynamic_label)
+        && !all.iter().any(|label| label.eq_ignore_ascii_case(own.as_str()))
+    {
+        all.push(own.as_str().to_owned());
+        all.sort_by_cached_key(|label| label.to_lowercase());
+    }
+    Ok(all)
+}
+
+/// The dynamic properties that no declared one hides.
+fn dynamic_properties(layout: &Layout, element: &Datum) -> Result<BTreeMap<String, Json>> {
+    let (table, values) = layout.open(element)?;
+    let mut all = table.value(values, table.dynamic_properties).map(members).unwrap_or_default();
+    all.retain(|name, _| {
+        !table.properties.iter().any(|slot| layout.slots[*slot].name.eq_ignore_ascii_case(name))
+    });
+    Ok(all)
+}
+
+/// Only an object has members.
+fn members(document: &Datum) -> BTreeMap<String, Json> {
+    match document {
+        Datum::Json(text)
+            if let Ok(Json::Object(all)) = Json::parse(text.as_str(), Numbers::AsWritten) =>
+        {
+            all
+        }
+        _ => BTreeMap::new(),
+    }
 }
 
 fn id_of(layout: &Layout, table: &str, key: &[Datum]) -> String {
@@ -320,7 +374,7 @@ pub(super) fn json(value: &Datum, of: &GraphType, wide_as_text: bool) -> Result<
 
 fn element_json(element: &Datum, layout: &Layout, wide_as_text: bool) -> Result<Json> {
     let (table, values) = layout.open(element)?;
-    let mut properties = BTreeMap::new();
+    let mut properties = dynamic_properties(layout, element)?;
     for (slot, value) in table.slots().map(|slot| &layout.slots[slot]).zip(values) {
         if !slot.name.is_empty() && !slot.has_tokens {
             properties.insert(slot.name.clone(), json_of(value, &slot.of, wide_as_text)?);
@@ -330,7 +384,7 @@ fn element_json(element: &Datum, layout: &Layout, wide_as_text: bool) -> Result<
         ("element_definition_name", Json::String(table.name.clone())),
         ("identifier", Json::String(id(layout, element)?)),
         ("kind", Json::String(if table.ends.is_some() { "edge" } else { "node" }.to_owned())),
-        ("labels", Json::Array(table.labels.iter().cloned().map(Json::String).collect())),
+        ("labels", Json::Array(labels(layout, element)?.into_iter().map(Json::String).collect())),
         ("properties", Json::Object(properties)),
     ];
     if table.ends.is_some() {

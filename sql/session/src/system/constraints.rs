@@ -2,6 +2,7 @@
 
 use super::{Declaration, in_schema, named, yes};
 use std::collections::BTreeSet;
+use tables::catalog::clauses::Action;
 use tables::catalog::{Catalog, ForeignKey, INFO_READER, Index, Phase, Table, action};
 use tables::{Row, Value};
 
@@ -212,7 +213,10 @@ fn references(catalog: &Catalog) -> Vec<Row> {
     let row = |constraint: Constraint<'_>| {
         let Rule::ForeignKey(key) = constraint.rule else { return None };
         let mut row = [name(&constraint), name(&referenced_key(catalog, key)?)].concat();
-        let rule = action(key.on_delete);
+        let rule = match constraint.table.definition().conduct(key).action(key, true) {
+            Action::SetNull => Action::SetNull.words(),
+            _ => action(key.on_delete),
+        };
         let state = state(key.phase == Phase::Public);
         row.extend([Value::from("SIMPLE"), "NO ACTION".into(), rule.into(), state.into()]);
         Some(row)

@@ -28,14 +28,17 @@ fn graphs(catalog: &Catalog) -> Vec<Row> {
     catalog.objects.iter().filter_map(row).collect()
 }
 
-/// A role sees a graph if it sees all columns of the graph's tables.
+/// A role sees a graph if it sees all columns of the graph's tables, and its views.
 fn is_visible(catalog: &Catalog, graph: &Graph) -> bool {
     let Some(rights) = catalog.rights.as_ref().filter(|rights| !rights.includes(INFO_READER))
     else {
         return true;
     };
     let mut tables = graph.elements.iter().filter_map(|element| catalog.find(&element.table));
+    let mut views =
+        graph.elements.iter().filter_map(|element| catalog.objects.find(&element.table));
     tables.all(|table| table.columns().iter().all(|of| rights.knows(table.id(), Some(of.id))))
+        && views.all(|view| rights.knows(view.id, None))
 }
 
 /// `types` has the name and the type of each property.
@@ -83,7 +86,7 @@ fn shown(value: &str) -> String {
 }
 
 fn element_table(table: &ElementTable) -> Json {
-    let definition = |Property { name, value }: &Property| json!({ "propertyDeclarationName": name, "valueExpressionSql": shown(value) });
+    let definition = |Property { name, value, .. }: &Property| json!({ "propertyDeclarationName": name, "valueExpressionSql": shown(value) });
     let [schema, name] = in_schema(&table.table);
     let mut described = json!({
         "name": table.alias,
@@ -95,6 +98,10 @@ fn element_table(table: &ElementTable) -> Json {
         "labelNames": Vec::from_iter(table.labels.iter().map(|label| &label.name)),
         "propertyDefinitions": Vec::from_iter(table.properties().into_iter().map(definition)),
     });
+    for (member, column) in ["dynamicLabelExpr", "dynamicPropertyExpr"].iter().zip(table.dynamic())
+    {
+        column.into_iter().for_each(|column| described[member] = json!(column));
+    }
     let members = ["sourceNodeTable", "destinationNodeTable"];
     for (member, End { columns, node, referenced }) in
         members.iter().zip(table.ends.iter().flatten())

@@ -61,8 +61,10 @@ struct Pattern {
     first: Test,
     links: Vec<Link>,
     mode: &'static str,
-    /// The selector, and the number of paths that it takes. 0 stands for all shortest.
+    /// The selector, and the number of paths that it takes. 0 stands for all the best.
     selector: Option<(&'static str, usize)>,
+    /// Whether `CHEAPEST` stands for `SHORTEST`. The first edge of each link costs `3 * w + 1`.
+    is_cheapest: bool,
     /// Conditions of the whole `MATCH`: the `id` of the first and of the last node.
     keys: [Option<u64>; 2],
     is_cycle: bool,
@@ -114,6 +116,7 @@ impl Pattern {
             links,
             mode: ["TRAIL", "ACYCLIC", "SIMPLE"].get(rng.below(8) as usize).unwrap_or(&""),
             selector,
+            is_cheapest: selector.is_some_and(|(words, _)| words != "ANY") && rng.below(2) == 0,
             keys: [(); 2].map(|()| (rng.below(5) < 2).then(|| rng.below(NODES_PER_TABLE))),
             is_cycle: rng.below(8) == 0,
             shows_path: selector.is_none_or(|(_, count)| count == 0) && rng.below(2) == 0,
@@ -125,16 +128,24 @@ impl Pattern {
         for (at, Link { hops, bounds, after }) in self.links.iter().enumerate() {
             let hop = |(part, Hop { edge, direction, node }): (usize, &Hop)| {
                 let [left, right] = [["-", "->"], ["<-", "-"], ["-", "-"]][*direction as usize];
-                let edge = edge.text(&format!("e{at}{part}"), part == 0);
+                let mut edge = edge.text(&format!("e{at}{part}"), part == 0);
+                edge.extend(
+                    (self.is_cheapest && part == 0).then(|| format!(" COST 3 * e{at}0.w + 1")),
+                );
                 format!("{left}[{edge}]{right}({})", node.text(&format!("v{at}{part}"), false))
             };
             let body = String::from_iter(hops.iter().enumerate().map(hop));
             text += &bounds
                 .map_or(body.clone(), |(lower, upper)| format!("({body}){{{lower},{upper}}}"));
             text += &format!("({})", after.text(&format!("u{at}"), false));
-            lengths.push(
-                bounds.map_or("1".to_owned(), |_| format!("{} * ARRAY_LENGTH(e{at}0)", hops.len())),
-            );
+            lengths.push(match (self.is_cheapest, bounds) {
+                (false, None) => "1".to_owned(),
+                (false, _) => format!("{} * ARRAY_LENGTH(e{at}0)", hops.len()),
+                (true, None) => format!("3 * e{at}0.w + 1"),
+                (true, _) => {
+                    format!("(SELECT COALESCE(SUM(3 * e.w + 1), 0) FROM UNNEST(e{at}0) e)")
+                }
+            });
         }
         let list = |of| {
             format!("ARRAY_TO_STRING(ARRAY_TRANSFORM({of}(p), i -> CAST(i.n AS STRING)), ',')")
@@ -145,6 +156,8 @@ impl Pattern {
             ("", lengths.join(" + "))
         };
         let (selector, mode) = (self.selector.map_or("", |(words, _)| words), self.mode);
+        let selector =
+            selector.replace("SHORTEST", if self.is_cheapest { "CHEAPEST" } else { "SHORTEST" });
         let cycle = if self.is_cycle { "(x)" } else { "" };
         let keys = ["x", "y"].iter().zip(self.keys);
         let key = String::from_iter(
@@ -184,8 +197,9 @@ impl Pattern {
         });
         let mut rows = Vec::new();
         for ([x, y], mut paths) in pairs {
-            paths.sort_by_key(Vec::len);
-            let shortest = paths.iter().filter(|path| path.len() == paths[0].len()).count();
+            let rank = |path: &Vec<u64>| self.rank(graph, path);
+            paths.sort_by_key(rank);
+            let shortest = paths.iter().filter(|path| rank(path) == rank(&paths[0])).count();
             paths.truncate(
                 self.selector
                     .map_or(usize::MAX, |(_, count)| if count == 0 { shortest } else { count }),
@@ -198,12 +212,24 @@ impl Pattern {
                 let shown = if self.shows_path {
                     format!("{}|{}", list(0), list(1))
                 } else {
-                    (path.len() / 2).to_string()
+                    rank(path).to_string()
                 };
                 format!("{x}|{y}|{shown}")
             }));
         }
         Some(rows)
+    }
+
+    /// The cost or the length of a path. Only a pattern with one link has two hops in it.
+    fn rank(&self, graph: &[Element], path: &[u64]) -> u64 {
+        let edges = path.iter().skip(1).step_by(2);
+        let cost =
+            |n: &u64| graph.iter().find(|edge| edge.n == *n).map_or(0, |edge| 3 * edge.w + 1);
+        if self.is_cheapest {
+            edges.step_by(self.links[0].hops.len()).map(cost).sum()
+        } else {
+            edges.count() as u64
+        }
     }
 
     fn has_mode(&self, path: &[u64]) -> bool {

@@ -718,6 +718,16 @@ impl Definition {
         self.all_formulas().any(|formula| has_mark_8(&formula.text))
             || self.columns.iter().any(|column| column.has_collation_c && column.has_all_letters)
             || self.columns.iter().any(|of| of.declared.is_none() && of.data_type.holds_time())
+            || self.nulled_in_googlesql().next().is_some()
+    }
+
+    /// The columns of keys with `ON DELETE SET NULL`. Dumps of level 7 drop the clause in GoogleSQL.
+    pub(crate) fn nulled_in_googlesql(&self) -> impl Iterator<Item = &Column> {
+        let sets_null = |key: &&ForeignKey| {
+            self.conduct(key).action(key, true) == super::clauses::Action::SetNull
+        };
+        let ids = self.foreign_keys.iter().filter(sets_null).flat_map(|key| &key.columns);
+        ids.filter_map(|id| self.column(*id)).filter(|column| column.declared.is_none())
     }
 
     /// Whether a program below level 6 would write, change or dump the table wrongly.

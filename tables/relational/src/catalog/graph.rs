@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct Graph {
     /// The tables of its nodes, and then those of its edges.
     pub elements: Vec<ElementTable>,
+    /// The text in the parentheses of `OPTIONS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<String>,
 }
 
 /// A table whose rows are nodes or edges.
@@ -25,6 +28,18 @@ pub struct ElementTable {
     /// The source and the destination, if the rows are edges.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends: Option<[End; 2]>,
+    /// Whether `table` names a view.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_view: bool,
+    /// The column with a further label of each row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dynamic_label: Option<String>,
+    /// The JSON column whose members are further properties.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dynamic_properties: Option<String>,
+    /// The text in the parentheses of `OPTIONS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<String>,
 }
 
 /// A label of an element table, with the properties that it exposes.
@@ -37,6 +52,9 @@ pub struct Label {
     /// Set for `PROPERTIES ALL COLUMNS`, with the columns of `EXCEPT`. Only a statement has this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_except: Option<Vec<String>>,
+    /// The text in the parentheses of `OPTIONS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<String>,
 }
 
 /// A property of an element table.
@@ -46,6 +64,9 @@ pub struct Property {
     pub name: String,
     /// An expression over the columns of the table.
     pub value: String,
+    /// The text in the parentheses of `OPTIONS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<String>,
 }
 
 /// The node at one end of an edge.
@@ -68,6 +89,11 @@ impl ElementTable {
         all
     }
 
+    /// The columns of its dynamic label and of its dynamic properties.
+    pub fn dynamic(&self) -> [Option<&String>; 2] {
+        [self.dynamic_label.as_ref(), self.dynamic_properties.as_ref()]
+    }
+
     fn declaration(&self) -> String {
         let mut first = quoted_name(&self.table).into_owned();
         if self.alias != self.table {
@@ -80,18 +106,22 @@ impl ElementTable {
             let node = identifier(&end.node);
             lines.push(format!("{word} KEY({columns}) REFERENCES {node}({referenced})"));
         }
+        lines.extend(self.options.iter().map(|text| format!("OPTIONS({text})")));
         lines.extend(self.labels.iter().map(Label::declaration));
+        for (word, column) in ["LABEL", "PROPERTIES"].iter().zip(self.dynamic()) {
+            lines.extend(column.map(|column| format!("DYNAMIC {word}({})", identifier(column))));
+        }
         lines.join("\n      ")
     }
 }
 
 impl Label {
     fn declaration(&self) -> String {
-        let property = |Property { name, value }: &Property| match identifier(name) {
-            name if name == *value => name,
-            name => format!("{} AS {name}", meant(value)),
+        let property = |Property { name, value, options }: &Property| match identifier(name) {
+            name if name == *value => name + &clause(options.as_deref()),
+            name => format!("{} AS {name}{}", meant(value), clause(options.as_deref())),
         };
-        let name = identifier(&self.name);
+        let name = identifier(&self.name) + &clause(self.options.as_deref());
         match Vec::from_iter(self.properties.iter().map(property)).join(", ") {
             none if none.is_empty() => format!("LABEL {name} NO PROPERTIES"),
             all => format!("LABEL {name} PROPERTIES({all})"),
@@ -100,6 +130,20 @@ impl Label {
 }
 
 impl Graph {
+    /// Whether it has a clause that programs of level 7 would drop or misread.
+    pub(crate) fn needs_level_8(&self) -> bool {
+        let has_options = |label: &Label| {
+            label.options.is_some() || label.properties.iter().any(|of| of.options.is_some())
+        };
+        self.options.is_some()
+            || self.elements.iter().any(|table| {
+                table.is_view
+                    || table.options.is_some()
+                    || table.dynamic() != [None, None]
+                    || table.labels.iter().any(has_options)
+            })
+    }
+
     /// The statement that creates the graph.
     pub(super) fn statement(&self, name: &str) -> String {
         let mut text = format!("CREATE PROPERTY GRAPH {}", quoted_name(name));
@@ -110,8 +154,12 @@ impl Graph {
                 text += &format!("\n  {word} TABLES(\n    {}\n  )", tables.join(",\n    "));
             }
         }
-        text
+        text + &clause(self.options.as_deref())
     }
+}
+
+fn clause(options: Option<&str>) -> String {
+    options.map_or(String::new(), |text| format!(" OPTIONS({text})"))
 }
 
 /// Quotes a name without a schema, if it needs that. Labels and properties can have any name.

@@ -1,5 +1,6 @@
 //! Generates the statements that recreate an existing schema, for example in another database.
 
+use super::clauses::Action;
 use super::definition::{Column, Definition, ForeignKey, Formula, OnDelete};
 use super::indexes::{self, options_clause, options_text};
 use super::meaning::meant;
@@ -612,6 +613,8 @@ impl<'c> Statements<'c> {
         );
         if key.on_delete == OnDelete::Cascade {
             text.push_str(" ON DELETE CASCADE");
+        } else if table.definition().conduct(key).action(key, true) == Action::SetNull {
+            text.push_str(" ON DELETE SET NULL");
         } else if let Some(action) =
             self.spellings(&table.definition().spellings).get(&loose(&text))
         {

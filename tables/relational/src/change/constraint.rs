@@ -462,3 +462,15 @@ pub(super) fn check_types(
     }
     Ok(())
 }
+
+/// Refuses `ON DELETE SET NULL` for a column that no update can set to NULL.
+pub(super) fn check_nulled(table: &Definition) -> Result<()> {
+    let is_fixed = |column: &&crate::catalog::Column| {
+        column.not_null
+            || column.generated.is_some()
+            || table.key.iter().any(|part| part.column == column.id)
+    };
+    let Some(column) = table.nulled_in_googlesql().find(is_fixed) else { return Ok(()) };
+    let message = format!("ON DELETE SET NULL cannot set the column `{}` to NULL", column.name);
+    Err(Error::new(Code::InvalidDefinition, message).with_table(&table.name))
+}

@@ -30,7 +30,7 @@ impl Draft<'_> {
             .filter(|_| !has_fault(plants::DEPENDENTS_IGNORED))
             .map(|refusal| (refusal, self.clone()));
         let former = change.declared_text().and_then(|name| self.object(name).cloned());
-        self.apply_change(change)?;
+        self.apply_change(change, binder)?;
         let declared = change.declared_text().and_then(|name| self.object(name).cloned());
         if let Some(declared) = declared.filter(|declared| Some(declared) != former.as_ref()) {
             self.resolve_new(declared, binder)?;

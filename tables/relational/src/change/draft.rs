@@ -11,6 +11,7 @@ use crate::catalog::{
     Catalog, Definition, ElementKind, Index, Object, ObjectKind, Record, unknown_table,
 };
 use crate::error::{Code, Error, Result};
+use crate::formula::Formulas;
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -115,14 +116,14 @@ impl<'c> Draft<'c> {
         self.apply_guarded(statement, &NoFormulas)
     }
 
-    pub(super) fn apply_change(&mut self, statement: &Change) -> Result<()> {
+    pub(super) fn apply_change(&mut self, statement: &Change, binder: &dyn Formulas) -> Result<()> {
         if self.catalog.tables().all(|table| table.check_writable().is_ok()) {
-            return self.apply_unchecked(statement);
+            return self.apply_unchecked(statement, binder);
         }
         // A rejected statement must leave no changes, because the batch continues after it.
         // Apply it to a copy of the draft first.
         let mut tried = self.clone();
-        tried.apply_unchecked(statement)?;
+        tried.apply_unchecked(statement, binder)?;
         tried.check_writable()?;
         *self = tried;
         Ok(())
@@ -135,7 +136,7 @@ impl<'c> Draft<'c> {
         ids.filter_map(|id| self.catalog.by_id(*id)).try_for_each(|table| table.check_writable())
     }
 
-    fn apply_unchecked(&mut self, change: &Change) -> Result<()> {
+    fn apply_unchecked(&mut self, change: &Change, binder: &dyn Formulas) -> Result<()> {
         match change {
             Change::CreateTable(statement) => {
                 self.with_clauses(change, &statement.name, |draft| draft.create_table(statement))
@@ -217,7 +218,7 @@ impl<'c> Draft<'c> {
                 self.create_function(name, [*or_replace, *if_not_exists], function)
             }
             Change::CreateGraph { name, or_replace, if_not_exists, graph } => {
-                self.create_graph(name, [*or_replace, *if_not_exists], graph)
+                self.create_graph(name, [*or_replace, *if_not_exists], graph, binder)
             }
         }
     }
@@ -269,6 +270,9 @@ impl<'c> Draft<'c> {
         after.spell(&clauses.spellings);
         let newest = after.foreign_keys.iter().rev().map(|key| key.id);
         after.restricted.extend(newest.zip(clauses.restricts.iter().rev().copied()));
+        if !clauses.restricts.is_empty() {
+            super::constraint::check_nulled(&after)?;
+        }
         if clauses.is_loose {
             after.set_loose(true);
         }

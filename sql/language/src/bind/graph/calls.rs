@@ -1,8 +1,7 @@
 //! The functions and predicates of nodes, edges and paths, and aggregate functions over arrays.
 
-use super::element::Element;
+use super::element::{Element, integer};
 use super::names::Names;
-use super::route::labelled;
 use crate::bind::aggregate::Written;
 use crate::bind::scope::{Level, Locals, Named};
 use crate::bind::{Binder, Operand, is_same};
@@ -14,7 +13,7 @@ use crate::googlesql::parse::position;
 use crate::syntax::aggregates::is_aggregate;
 use engine::tree::{Expr, ExprKind, Rel, SubqueryKind};
 use scalar::functions::graphs as bodies;
-use scalar::graph::{GraphType, Kind};
+use scalar::graph::{GraphType, Kind, TableLayout};
 use scalar::order::Comparison;
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, Ident};
@@ -80,7 +79,7 @@ impl Binder<'_> {
             let both = Element::of(&left).zip(kind_of(&left));
             let (element, kind) = both.ok_or_else(|| misuse(name, std::slice::from_ref(&left)))?;
             let labels = predicates::labels(right)?;
-            return Ok(element.is_among(&labelled(&element.layout, kind, Some(&labels))?));
+            return element.has_labels(kind, &labels);
         }
         let both = [left, self.expr(right)?];
         if both.each_ref().map(kind_of) != [Some(Kind::Node), Some(Kind::Edge)] {
@@ -140,9 +139,14 @@ impl Binder<'_> {
         let (element, kind) = both.ok_or_else(|| misuse("PROPERTY_EXISTS", &[operand]))?;
         let slot = element.layout.slots.iter().position(|slot| is_same(&slot.name, &name.value));
         let unknown = || Error::unknown_object("property", &name.value).at(position(name.span));
-        let slot = slot.ok_or_else(unknown)?;
-        Ok(element
-            .is_among(&element.layout.tables_with(kind, |table| table.properties.contains(&slot))))
+        let dynamic = element.dynamic_property(&name.value);
+        if slot.is_none() && dynamic.is_none() {
+            return Err(unknown());
+        }
+        let declares =
+            |table: &TableLayout| slot.is_some_and(|slot| table.properties.contains(&slot));
+        let is_declared = element.is_among(&element.layout.tables_with(kind, declares));
+        Ok(Expr::or([is_declared].into_iter().chain(dynamic.map(|of| of.is_null().negated()))))
     }
 
     /// Binds `FLATTEN(array.field)`, which has the field of each element.
@@ -168,6 +172,9 @@ impl Binder<'_> {
         };
         written.name = "ROW_NUMBER".to_owned();
         let count = self.count("IS_FIRST", count)?;
+        if count == integer(0) {
+            self.refuse_if_strict("IS_FIRST(0)", "give a positive number")?;
+        }
         let Some(window) = &call.over else { return Ok(None) };
         let number = self.without_variables(|binder| binder.window(&written, window))?;
         Ok(Some(Expr::compare(Comparison::LessOrEqual, number, count)))

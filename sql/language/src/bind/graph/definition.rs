@@ -1,8 +1,9 @@
 //! Binds the declaration of a graph: the keys and the properties of its tables.
 
+use crate::bind::from::Source;
 use crate::bind::scope::Named;
 use crate::bind::{Binder, Output, Relation, is_same};
-use engine::tree::{Expr, Rel, Scan};
+use engine::tree::{Expr, Rel};
 use scalar::Type;
 use scalar::graph::{Layout, Slot, TableLayout};
 use std::collections::BTreeMap;
@@ -12,9 +13,11 @@ use tables::{Code, Error, Result};
 
 /// One use of an element table.
 pub(super) struct Scanned {
-    pub scan: Scan,
+    /// A scan, or the query of a view.
+    pub rel: Rel,
+    table: String,
     names: Vec<Named>,
-    /// The values of [`ElementTable::properties`].
+    /// The values of [`ElementTable::properties`], and then of [`ElementTable::dynamic`].
     pub properties: Vec<Expr>,
 }
 
@@ -25,7 +28,7 @@ impl Scanned {
                 named.synonym.iter().chain([&named.name]).any(|own| is_same(own, name))
             };
             let found = self.names.iter().find(is_meant).map(|named| named.value.expr.clone());
-            found.ok_or_else(|| Error::unknown_column(self.scan.table.name(), name))
+            found.ok_or_else(|| Error::unknown_column(&self.table, name))
         };
         names.iter().map(column).collect()
     }
@@ -35,15 +38,29 @@ impl Binder<'_> {
     pub(super) fn element_table(&mut self, graph: &Object, of: &ElementTable) -> Result<Scanned> {
         self.expanding(graph, |binder| {
             let catalog = binder.environment.catalog;
-            let table = catalog.hidden(&of.table).map_or_else(|| catalog.table(&of.table), Ok)?;
-            let (scan, names) = binder.scan(table, of.table.rsplit('.').next().unwrap_or_default());
-            binder.note_scan(&scan);
+            let alias = of.table.rsplit('.').next().unwrap_or_default();
+            let object = catalog.objects.find(&of.table);
+            let Source { rel, names } =
+                if let Some((object, view)) = object.and_then(|of| Some((of, of.view()?))) {
+                    let relation =
+                        binder.expanding(object, |binder| binder.view(&object.name, view))?;
+                    binder.source_of(relation, Some(alias))
+                } else {
+                    let table =
+                        catalog.hidden(&of.table).map_or_else(|| catalog.table(&of.table), Ok)?;
+                    let (scan, names) = binder.scan(table, alias);
+                    binder.note_scan(&scan);
+                    Source { rel: Rel::Scan(scan), names }
+                };
             let was_stored = std::mem::replace(&mut binder.is_in_property, true);
             let properties =
                 binder.closed_all(of.properties().iter().map(|of| &of.value[..]), names.clone());
             binder.is_in_property = was_stored;
             let properties = properties?.into_iter().map(|value| value.expr).collect();
-            Ok(Scanned { scan, names, properties })
+            let mut scanned = Scanned { rel, table: of.table.clone(), names, properties };
+            let dynamic = Vec::from_iter(of.dynamic().into_iter().flatten().cloned());
+            scanned.properties.extend(scanned.columns(&dynamic)?);
+            Ok(scanned)
         })
     }
 
@@ -82,12 +99,23 @@ impl Binder<'_> {
             }
             let mut labels = Vec::from_iter(table.labels.iter().map(|label| label.name.clone()));
             labels.sort_by_cached_key(|label| label.to_lowercase());
-            let stored = scanned.scan.table.definition();
+            let [label, document] = table.dynamic();
+            let mut slot_of = |role, column: Option<&String>| {
+                Ok::<_, Error>(
+                    slots_of(role, scanned.columns(&Vec::from_iter(column.cloned()))?).pop(),
+                )
+            };
+            let (dynamic_label, dynamic_properties) = (slot_of(3, label)?, slot_of(4, document)?);
             let is_required = |name: &String| {
-                stored.column_named(name).is_some_and(|of| {
-                    of.not_null
-                        && !matches!(of.data_type, tables::Type::Float64 | tables::Type::Float32)
-                })
+                let Rel::Scan(scan) = &scanned.rel else { return false };
+                !table.is_view
+                    && scan.table.definition().column_named(name).is_some_and(|of| {
+                        of.not_null
+                            && !matches!(
+                                of.data_type,
+                                tables::Type::Float64 | tables::Type::Float32
+                            )
+                    })
             };
             let has_null_keys = !table.key.iter().all(is_required);
             let mut references = tables.iter().flat_map(|edge| edge.ends.iter().flatten());
@@ -104,6 +132,8 @@ impl Binder<'_> {
                 has_null_keys,
                 has_edges_at_null,
                 ends: ends.try_into().ok(),
+                dynamic_label,
+                dynamic_properties,
                 properties: properties
                     .filter_map(|property| names.binary_search(&property.name.to_lowercase()).ok())
                     .collect(),
@@ -123,7 +153,8 @@ impl Binder<'_> {
             let referenced =
                 ends.filter(|end| end.node == table.alias).flat_map(|end| &end.referenced);
             let own = table.ends.iter().flatten().flat_map(|end| &end.columns);
-            let links = Vec::from_iter(table.key.iter().chain(own).chain(referenced).cloned());
+            let links = table.key.iter().chain(own).chain(referenced);
+            let links = Vec::from_iter(links.chain(table.dynamic().into_iter().flatten()).cloned());
             let link_names = links.iter().map(|name| format!("{}`.`{name}", table.table));
             let names = table.properties().into_iter().map(|property| property.name.clone());
             let all = [scanned.columns(&links)?, scanned.properties].concat();

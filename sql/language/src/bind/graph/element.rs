@@ -162,10 +162,22 @@ pub(crate) fn property(element: &Operand, of: &GraphType, name: &Ident) -> Resul
     let slots = of.properties();
     let name_of = |slot: &usize| &of.layout.slots[*slot].name[..];
     match slots.iter().find(|slot| crate::bind::is_same(name_of(slot), &name.value)) {
-        Some(slot) if of.kind != Kind::Path => Ok(value_of(element, of, *slot).into()),
+        Some(slot) if of.kind != Kind::Path => {
+            let declared = value_of(element, of, *slot);
+            let is_dynamic = |table: &usize| of.layout.tables[*table].dynamic_properties.is_some();
+            match of.tables.iter().any(is_dynamic).then(|| Element::of(element)).flatten() {
+                Some(element) => element.or_dynamic(*slot, declared).map(Operand::from),
+                None => Ok(declared.into()),
+            }
+        }
         _ if of.kind == Kind::Path => {
             Err(Error::type_error("a path has no properties")
                 .with_hint("write NODES or EDGES of it"))
+        }
+        _ if let Some(value) =
+            Element::of(element).and_then(|of| of.dynamic_property(&name.value)) =>
+        {
+            Ok(value.into())
         }
         _ => {
             let kind = if of.kind == Kind::Node { "node" } else { "edge" };

@@ -1,6 +1,7 @@
 //! Binds one `MATCH`: its paths, their selectors, and its condition.
 
 use super::Graph;
+use super::costs::sum;
 use super::element::{Element, integer};
 use super::route::{Anchor, equated};
 use super::variables::Variables;
@@ -11,7 +12,6 @@ use crate::bind::{Binder, is_same};
 use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Condition, Link, Path, Selector};
 use engine::tree::{Expr, ExprKind, JoinKind, Rel, SortKey, Window, WindowCall, WindowFunction};
 use scalar::functions::graphs::PATH_COUNT;
-use scalar::functions::operators::ADD;
 use scalar::order::Comparison;
 use scalar::{Datum, Type};
 use sqlparser::ast;
@@ -127,7 +127,7 @@ impl<'w> Walker<'w, '_> {
         needed.iter().all(|name| is_at_end(chain, name))
     }
 
-    /// For each node at one end, joins the shortest paths to each node at the other.
+    /// For each node at one end, joins the best paths to each node at the other.
     fn selected(
         &mut self,
         chain: &'w Chain,
@@ -139,9 +139,9 @@ impl<'w> Walker<'w, '_> {
         let tables = self.route(chain)?.stops.swap_remove(end);
         let first = self.stop(&chain.stops[end], &tables, None, true)?;
         self.check_late();
-        let quota = match selector {
-            Selector::AllShortest => Expr::literal(Datum::Null, Type::Int64),
-            Selector::Shortest(count) => match self.binder.count("the number of paths", count)? {
+        let quota = match &selector.count {
+            None => Expr::literal(Datum::Null, Type::Int64),
+            Some(count) => match self.binder.count("the number of paths", count)? {
                 count if matches!(count.kind, ExprKind::Literal(Datum::Int64(_))) => count,
                 count => Expr::call(&PATH_COUNT, vec![count], Type::Int64),
             },
@@ -153,10 +153,12 @@ impl<'w> Walker<'w, '_> {
         };
         let visible = Vec::from_iter(self.names.iter().filter(|named| !is_inner(named)).cloned());
         let known = visible.len();
-        let goals = self.goals(chain, chain.links.len() - end)?;
+        let cost = selector.is_cheapest.then(|| self.cost_type(chain)).transpose()?;
+        // A later round can find a cheaper path to a goal.
+        let goals = if cost.is_none() { self.goals(chain, chain.links.len() - end)? } else { None };
         let mut inner = self.inner(Rel::unit(), visible);
         inner.pending = inner.parts_of(conditions);
-        let demand = Demand { quota: Some(quota.clone()), goals, ..demand };
+        let demand = Demand { quota: Some(quota.clone()), goals, cost, ..demand };
         let walked = inner.chain(chain, Anchor::Stop(end), Some(first), &demand)?;
         let (rows, mut names) = inner.finish()?;
         let last = &walked.nodes[chain.links.len() - end];
@@ -210,15 +212,11 @@ impl<'w> Walker<'w, '_> {
         );
         partition.sort();
         partition.dedup();
-        let length = lengths
-            .iter()
-            .cloned()
-            .reduce(|sum, more| Expr::call(&ADD, vec![sum, more], Type::Int64));
-        let length =
-            length.map(|length| self.binder.column_for(length, "length", &locals, &mut computed));
-        let (function, most) = match selector {
-            Selector::AllShortest => (WindowFunction::Rank, integer(1)),
-            Selector::Shortest(_) => (WindowFunction::RowNumber, quota),
+        let length = sum(lengths.iter().cloned())
+            .map(|length| self.binder.column_for(length, "length", &locals, &mut computed));
+        let (function, most) = match selector.count {
+            None => (WindowFunction::Rank, integer(1)),
+            Some(_) => (WindowFunction::RowNumber, quota),
         };
         let rank = self.binder.new_column("rank");
         let order = Vec::from_iter(length.map(|column| SortKey::new(column, false)));

@@ -3,18 +3,20 @@
 //! | file | job |
 //! |---|---|
 //! | `definition` | the declaration of a graph, and the layout of its elements |
-//! | `statements` | `FILTER`, `LET`, `FOR`, `RETURN`, `NEXT` and set operations |
+//! | `statements` | `CALL`, `FILTER`, `LET`, `FOR`, `RETURN`, `NEXT` and set operations |
 //! | `matching`, `variables` | one `MATCH`: its variables, its paths and their selectors |
 //! | `route` | the tables that can match each pattern, and the place at which a path begins |
 //! | `walk`, `scans` | the joins along one path |
 //! | `names` | the variables on which a condition depends |
-//! | `repeat` | quantified patterns |
-//! | `element` | the columns of a node or an edge |
+//! | `repeat`, `costs` | quantified patterns, and the sums that `CHEAPEST` compares |
+//! | `element`, `dynamic` | the columns of a node or an edge, and the labels and properties in them |
 //! | `calls` | functions, predicates, and aggregates over arrays |
 //! | `unread` | leaves unused properties out of the elements that arrays and paths hold |
 
 mod calls;
+mod costs;
 mod definition;
+mod dynamic;
 mod element;
 mod matching;
 mod names;
@@ -117,14 +119,18 @@ impl<'b> Binder<'b> {
         };
         super::refuse_if(!with_hints.is_empty(), "WITH (…) after a table")?;
         let query = graph::query(outline, arguments)?;
-        let graph = self.graph_of(&query)?;
-        let enclosing = self.graphs.current.replace(graph.clone());
-        let source = self.graph_query(&graph, &query);
-        self.graphs.current = enclosing;
-        let mut source = source?;
+        let mut source = self.in_its_graph(&query)?;
         source.rename_table(name_of(alias).unwrap_or_default());
         alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
         Ok(Some(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names }))
+    }
+
+    fn in_its_graph(&mut self, query: &Query) -> Result<Source> {
+        let graph = self.graph_of(query)?;
+        let enclosing = self.graphs.current.replace(graph.clone());
+        let source = self.graph_query(&graph, query);
+        self.graphs.current = enclosing;
+        source
     }
 
     fn graph_of(&mut self, query: &Query) -> Result<Graph<'b>> {

@@ -69,6 +69,9 @@ impl Visitor for Names {
                     let variables = paths.iter().flat_map(|path| path.chain.variables());
                     self.declared.extend(variables.map(|name| name.value.to_lowercase()));
                 }
+                Statement::Call { variables, .. } => {
+                    self.used.extend(variables.iter().map(|name| name.value.to_lowercase()));
+                }
                 Statement::Return(projection) => self.add_stars(&projection.items),
                 _ => {}
             }

@@ -6,13 +6,16 @@
 //! Under a selector, a row is dropped if enough earlier rows have reached its node. Each extension of
 //! the row also extends those rows, with the same length or less. Below the lower bound, only rows
 //! of the same depth count. No row is dropped if a mode or a later condition examines the path.
-//! The search ends early if it has goals, and enough rows have reached each of them.
+//! Under `CHEAPEST`, only the earlier rows count that cost no more. Otherwise,
+//! the search ends early if it has goals, and enough rows have reached each of them.
 
+use super::costs::sum;
 use super::element::{Element, State, integer};
 use super::route::Anchor;
 use super::walk::{Demand, Walker};
 use crate::bind::scope::Named;
 use crate::bind::{construct, field, is_same};
+use crate::googlesql::bind::syntax::cast;
 use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Condition, Mode, Repeat};
 use engine::tree::{Col, Expr, ExprKind, Keep, Recursion, Rel, SubqueryKind};
 use scalar::functions::arrays::ARRAY_CONCAT;
@@ -33,7 +36,7 @@ impl Demand {
         let needs_path = self.needs_path || !modes.is_empty();
         let is_last = link == if side == 0 { chain.links.len() - 1 } else { 0 };
         let goals = self.goals.clone().filter(|_| is_last);
-        Demand { needs_path, modes, quota: self.quota.clone(), goals }
+        Demand { needs_path, modes, quota: self.quota.clone(), goals, cost: self.cost.clone() }
     }
 }
 
@@ -41,7 +44,7 @@ impl Demand {
 pub(super) struct Repeated {
     pub end: Element,
     pub path: Option<Expr>,
-    /// The number of its edges.
+    /// Its cost, or else the number of its edges.
     pub length: Expr,
 }
 
@@ -49,6 +52,7 @@ pub(super) struct Repeated {
 struct Row {
     node: Element,
     depth: Expr,
+    cost: Option<Expr>,
     path: Option<Expr>,
     /// The array of each group variable.
     groups: Vec<Expr>,
@@ -63,17 +67,18 @@ struct Plan<'p> {
     lower: Expr,
     /// How many rows may reach each node, if rows can stand for each other.
     quota: Option<Expr>,
+    has_cost: bool,
 }
 
 impl Plan<'_> {
     /// The fields begin as [`Keep::Nearest`] reads them.
-    fn pack(&self, Row { node, depth, path, groups }: Row, goals: Option<Expr>) -> Expr {
+    fn pack(&self, Row { node, depth, cost, path, groups }: Row, goals: Option<Expr>) -> Expr {
         let quota = self.quota.clone().unwrap_or_else(|| integer(0));
         let level = Expr::call(&LEAST, vec![depth.clone(), self.lower.clone()], Type::Int64);
         let key = self.key_of(level, &node);
         let none = || Expr::literal(Datum::Null, tuple(key.clone()).data_type.array());
         let first = [quota, goals.unwrap_or_else(none)].into_iter();
-        tuple(first.chain(key).chain([depth]).chain(groups).chain(path).collect())
+        tuple(first.chain(key).chain([depth]).chain(cost).chain(groups).chain(path).collect())
     }
 
     /// The key by which the recursion counts its rows.
@@ -83,7 +88,12 @@ impl Plan<'_> {
     }
 
     fn keep(&self) -> Keep {
-        self.quota.as_ref().map_or(Keep::All, |_| Keep::Nearest { key: 2 + self.key.len() })
+        let key = 2 + self.key.len();
+        match self.quota {
+            None => Keep::All,
+            Some(_) if self.has_cost => Keep::Cheapest { key },
+            Some(_) => Keep::Nearest { key },
+        }
     }
 }
 
@@ -96,14 +106,20 @@ impl<'w> Walker<'w, '_> {
         side: usize,
         demand: &Demand,
     ) -> Result<Repeated> {
-        self.check_late();
         let (lower, upper) = self.bounds(repeat)?;
+        let is_once = lower == integer(1) && upper == Some(integer(1));
         let plan = self.plan_of(repeat, from, side, lower, demand)?;
+        if is_once {
+            return self.once(repeat, &plan, from, side, demand);
+        }
+        self.check_late();
+        let bound = "a quantifier without an upper bound";
+        if upper.is_none() {
+            self.binder.refuse_if_strict(bound, "add one, as in ->{1,10}")?;
+        }
         if upper.is_none() && plan.quota.is_none() && demand.modes.is_empty() {
-            return Err(Error::syntax(
-                "a quantifier without an upper bound could match endless paths",
-            )
-            .with_hint("add a bound, or begin the path with ANY SHORTEST, TRAIL or ACYCLIC"));
+            return Err(Error::syntax(format!("{bound} could match endless paths"))
+                .with_hint("add a bound, or begin the path with ANY SHORTEST, TRAIL or ACYCLIC"));
         }
         let empty = |name: &&Ident| {
             Ok(construct(Vec::new(), self.variables.type_of(name)?.clone().array()))
@@ -113,7 +129,10 @@ impl<'w> Walker<'w, '_> {
         let goals = demand.goals.as_ref().filter(|_| plan.quota.is_some());
         let goals =
             goals.map(|(rows, node)| self.keys_of(&plan, rows.clone(), node)).transpose()?;
-        let first = plan.pack(Row { node: from.clone(), depth: integer(0), path, groups }, goals);
+        let zero = |of| cast(integer(0).into(), of, false).map(|zero| zero.expr);
+        let cost = demand.cost.as_ref().map(zero).transpose()?;
+        let first =
+            plan.pack(Row { node: from.clone(), depth: integer(0), cost, path, groups }, goals);
         let row_type = first.data_type.clone();
         let [start, row, previous, last, offset] = ["start", "path", "previous", "path", "offset"]
             .map(|name| self.binder.new_column(name));
@@ -140,7 +159,44 @@ impl<'w> Walker<'w, '_> {
         self.settle()?;
         let edges = integer(repeat.body.links.len() as i64);
         let length = Expr::call(&MULTIPLY, vec![found.depth, edges], Type::Int64);
-        Ok(Repeated { end: found.node, path: found.path, length })
+        Ok(Repeated { end: found.node, path: found.path, length: found.cost.unwrap_or(length) })
+    }
+
+    /// Joins `{1}` as a plain pattern, whose tables the planner can read in any order.
+    fn once(
+        &mut self,
+        Repeat { body, .. }: &'w Repeat,
+        plan: &Plan<'_>,
+        from: &Element,
+        side: usize,
+        demand: &Demand,
+    ) -> Result<Repeated> {
+        let (names, count) =
+            (std::mem::replace(&mut self.names, self.given.to_vec()), body.links.len());
+        let own = self.parts_of(body.conditions.iter().map(Condition::placed));
+        let pending = std::mem::replace(&mut self.pending, own);
+        let inside = Demand {
+            needs_path: demand.needs_path,
+            cost: demand.cost.clone(),
+            ..Demand::default()
+        };
+        let mut walked =
+            self.chain(body, Anchor::Stop(side * count), Some(from.clone()), &inside)?;
+        self.settle_all()?;
+        self.pending = pending;
+        for named in std::mem::replace(&mut self.names, names) {
+            if let Some(name) = plan.variables.iter().find(|name| named.has_name(&name.value)) {
+                let (column, of) =
+                    (self.binder.new_column(&name.value), self.variables.type_of(name)?);
+                let array = construct(vec![named.value.expr], of.clone().array());
+                self.declare(&name.value, Expr::column(column, array.data_type.clone()).into());
+                self.extend(|rel| rel.map(vec![(column, array)]));
+            }
+        }
+        self.settle()?;
+        let path = demand.needs_path.then(|| walked.path(0..count));
+        let length = sum(walked.lengths).unwrap_or_else(|| integer(count as i64));
+        Ok(Repeated { end: walked.nodes.swap_remove((1 - side) * count), path, length })
     }
 
     /// Builds the array of goals: for each node, the key of the rows that end there.
@@ -191,13 +247,14 @@ impl<'w> Walker<'w, '_> {
         let is_examined = !demand.modes.is_empty()
             || awaited.any(|name| variables.iter().any(|own| is_same(&own.value, name)));
         let quota = demand.quota.clone().filter(|_| !is_examined);
-        Ok(Plan { tables, key, variables, lower, quota })
+        Ok(Plan { tables, key, variables, lower, quota, has_cost: demand.cost.is_some() })
     }
 
     /// Gives the fields of a row their own columns.
     fn unpack(&mut self, plan: &Plan<'_>, rows: Rel, row: &Expr) -> (Rel, Row) {
         let fields = if let Type::Struct(fields) = &row.data_type { &fields[..] } else { &[] };
         let names = ["table"].into_iter().chain(plan.key.iter().map(|_| "key")).chain(["depth"]);
+        let names = names.chain(plan.has_cost.then_some("cost"));
         let names = names.chain(plan.variables.iter().map(|name| &name.value[..])).chain(["path"]);
         let (mut computed, mut values) = (Vec::new(), Vec::new());
         for ((at, Field { of, .. }), name) in fields.iter().enumerate().skip(3).zip(names) {
@@ -205,7 +262,8 @@ impl<'w> Walker<'w, '_> {
             computed.push((column, field(row, at, of)));
             values.push(Expr::column(column, of.clone()));
         }
-        let mut groups = values.split_off(plan.key.len() + 2);
+        let mut groups = values.split_off(plan.key.len() + 2 + usize::from(plan.has_cost));
+        let cost = values.pop_if(|_| plan.has_cost);
         let path = groups.split_off(plan.variables.len()).pop();
         let node = Element {
             layout: self.graph.layout.clone(),
@@ -214,7 +272,10 @@ impl<'w> Walker<'w, '_> {
             slots: plan.key.iter().copied().zip(values[1..].iter().cloned()).collect(),
             state: State::Referenced,
         };
-        (rows.map(computed), Row { node, depth: values[plan.key.len() + 1].clone(), path, groups })
+        (
+            rows.map(computed),
+            Row { node, depth: values[plan.key.len() + 1].clone(), cost, path, groups },
+        )
     }
 
     /// Extends each row of the last round by one repetition. The body sees no other variable of its
@@ -234,8 +295,9 @@ impl<'w> Walker<'w, '_> {
         let mut inner = self.inner(rows, names);
         inner.pending = inner.parts_of(body.conditions.iter().map(Condition::placed));
         let count = body.links.len();
+        let inside = Demand { cost: demand.cost.clone(), ..Demand::default() };
         let mut walked =
-            inner.chain(body, Anchor::Stop(side * count), Some(before.node), &Demand::default())?;
+            inner.chain(body, Anchor::Stop(side * count), Some(before.node), &inside)?;
         let (mut rows, names) = inner.finish()?;
         // A pattern that is crossed from the right grows at its start.
         let joined = |old: Expr, mut new: Vec<Expr>| {
@@ -265,8 +327,9 @@ impl<'w> Walker<'w, '_> {
         };
         let groups = plan.variables.iter().zip(before.groups).map(longer).collect();
         let node = walked.nodes.swap_remove((1 - side) * count);
-        let row =
-            plan.pack(Row { node, depth: Expr::column(deeper, Type::Int64), path, groups }, None);
+        let cost = before.cost.and_then(|old| sum([old].into_iter().chain(walked.lengths)));
+        let depth = Expr::column(deeper, Type::Int64);
+        let row = plan.pack(Row { node, depth, cost, path, groups }, None);
         Ok((rows.map(vec![(next, row)]), next))
     }
 

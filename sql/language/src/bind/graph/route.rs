@@ -102,7 +102,10 @@ impl<'w> Walker<'w, '_> {
             }
             for (name, _) in self.pending.iter().filter_map(|of| compared(of.condition, variable)) {
                 let is_it = |slot: &usize| is_same(&layout.slots[*slot].name, &name.value);
-                tables.retain(|table| layout.tables[*table].properties.iter().any(is_it));
+                tables.retain(|table| {
+                    let of = &layout.tables[*table];
+                    of.dynamic_properties.is_some() || of.properties.iter().any(is_it)
+                });
             }
         }
         Ok(tables)
@@ -231,10 +234,16 @@ pub(super) fn equated(condition: &Expr) -> Option<[&Ident; 2]> {
     Some([left, right])
 }
 
-/// The node tables or the edge tables that match a label expression.
+/// The node tables or the edge tables whose elements can match a label expression.
 pub(super) fn labelled(layout: &Layout, kind: Kind, labels: Option<&Labels>) -> Result<Tables> {
+    Ok(&declaring(layout, kind, labels)?
+        | &layout.tables_with(kind, |of| of.dynamic_label.is_some()))
+}
+
+/// Those whose declared labels match.
+pub(super) fn declaring(layout: &Layout, kind: Kind, labels: Option<&Labels>) -> Result<Tables> {
     let all = || layout.tables_with(kind, |_| true);
-    let part = |labels| labelled(layout, kind, Some(labels));
+    let part = |labels| declaring(layout, kind, Some(labels));
     match labels {
         None | Some(Labels::Any) => Ok(all()),
         Some(Labels::Not(inner)) => Ok(&all() - &part(inner)?),
@@ -244,7 +253,11 @@ pub(super) fn labelled(layout: &Layout, kind: Kind, labels: Option<&Labels>) -> 
         }
         Some(Labels::Name(name)) => {
             let has_it = |labels: &[String]| labels.iter().any(|label| is_same(label, &name.value));
-            if layout.tables.iter().any(|table| has_it(&table.labels)) {
+            if layout
+                .tables
+                .iter()
+                .any(|table| table.dynamic_label.is_some() || has_it(&table.labels))
+            {
                 return Ok(layout.tables_with(kind, |table| has_it(&table.labels)));
             }
             let known = layout.tables.iter().flat_map(|table| &table.labels).map(String::as_str);

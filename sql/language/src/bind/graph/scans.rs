@@ -60,7 +60,7 @@ impl<'w> Walker<'w, '_> {
                 on.extend((place.tables.len() > 1).then(|| place.is_of(table)));
             }
             let values = [key, scanned.properties].concat();
-            branches.push(self.branch(Rel::Scan(scanned.scan), table, values, on));
+            branches.push(self.branch(scanned.rel, table, values, on));
         }
         let parts = self.join(branches, Kind::Node, &tables)?;
         let node = self.element(&parts, None, tables);
@@ -132,7 +132,7 @@ impl<'w> Walker<'w, '_> {
     ) -> Result<(Rel, Vec<Expr>, [Vec<Expr>; 2])> {
         let graph = self.graph;
         let (declared, scanned) = (&graph.declared[table], self.scanned(table, index)?);
-        let (mut rel, mut keys) = (Rel::Scan(scanned.scan.clone()), [Vec::new(), Vec::new()]);
+        let (mut rel, mut keys) = (scanned.rel.clone(), [Vec::new(), Vec::new()]);
         let ends =
             declared.ends.iter().flatten().zip(graph.layout.tables[table].ends.iter().flatten());
         for (key, (end, (node, _))) in keys.iter_mut().zip(ends) {
@@ -151,7 +151,7 @@ impl<'w> Walker<'w, '_> {
                     let nodes = self.scanned(*node, None)?;
                     let pairs = own.iter().cloned().zip(nodes.columns(&end.referenced)?);
                     let on = pairs.map(|(own, other)| equal(own, other)).collect();
-                    rel = rel.join(JoinKind::Inner, Rel::Scan(nodes.scan.clone()), on);
+                    rel = rel.join(JoinKind::Inner, nodes.rel.clone(), on);
                     nodes.columns(wanted)?
                 }
             };
@@ -190,7 +190,11 @@ impl<'w> Walker<'w, '_> {
         let mut scanned =
             self.binder.element_table(self.graph.object, &self.graph.declared[table])?;
         let mut index = index.map(forced).filter(|(name, _)| self.has_index(table, name));
-        let scan = &mut scanned.scan;
+        // A view has asked for its own rights.
+        let (Rel::Scan(scan), false) = (&mut scanned.rel, self.graph.declared[table].is_view)
+        else {
+            return Ok(scanned);
+        };
         if let Some(id) = index.and_then(|(name, _)| self.binder.vector_index(&scan.table, name)) {
             self.binder.note_id(id);
             index = None;

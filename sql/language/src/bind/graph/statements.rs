@@ -8,10 +8,10 @@ use crate::bind::from::{Source, element_type};
 use crate::bind::scope::{Level, Named};
 use crate::bind::select::{GroupBy, Shape};
 use crate::bind::{Binder, Operand, Relation};
-use crate::googlesql::parse::graph::ast::{Projection, Query, Stage, Statement};
+use crate::googlesql::parse::graph::ast::{Columns, Projection, Query, Stage, Statement};
 use crate::syntax::aggregates::has_aggregate;
 use crate::syntax::walk;
-use engine::tree::{Expr, Rel, SubqueryKind};
+use engine::tree::{Expr, JoinKind, Rel, SubqueryKind};
 use scalar::Type;
 use sqlparser::ast::{self, Distinct, Ident, SetQuantifier};
 use std::collections::BTreeSet;
@@ -23,7 +23,7 @@ impl<'b> Binder<'b> {
         let mut source = Source { rel: Rel::unit(), names: Vec::new() };
         for Stage { branches, operator } in &query.stages {
             let run = |binder: &mut Self, input, all| binder.statements(graph, query, input, all);
-            let Some((operator, is_all)) = *operator else {
+            let Some((operator, is_all, columns)) = *operator else {
                 source = run(self, source, &branches[0])?;
                 continue;
             };
@@ -34,7 +34,7 @@ impl<'b> Binder<'b> {
                 let rows = run(self, own, branch)?;
                 inputs.push(self.all_of(rows));
             }
-            check_same_names(&inputs)?;
+            choose_columns(&mut inputs, columns)?;
             let quantifier =
                 if is_all { SetQuantifier::AllByName } else { SetQuantifier::DistinctByName };
             let mut combined = self.combined(inputs, operator, quantifier)?;
@@ -97,6 +97,9 @@ impl<'b> Binder<'b> {
                     let variables = self.variables(graph, paths, &mut source, query.is_subquery)?;
                     self.matched_paths(graph, source, &variables, paths, &filters, *is_optional)?
                 }
+                Statement::Call { is_optional, variables, query } => {
+                    self.called(source, variables, query, *is_optional)?
+                }
                 Statement::Filter(condition) => {
                     let bind = |binder: &mut Self| binder.graph_condition(condition);
                     let (Source { rel, names }, conditions) = self.over_each_row(source, bind)?;
@@ -128,6 +131,54 @@ impl<'b> Binder<'b> {
         let mut windows = level.windows.unwrap_or_default();
         let rel = rel.map(std::mem::take(&mut windows.computed));
         Ok((Source { rel: windows.over(rel), names: level.columns }, bound))
+    }
+
+    /// Binds `CALL`.
+    fn called(
+        &mut self,
+        Source { rel, mut names }: Source,
+        variables: &[Ident],
+        query: &Query,
+        is_optional: bool,
+    ) -> Result<Source> {
+        let mut visible = Vec::new();
+        for name in variables {
+            check_new(&visible, name)?;
+            let bind = |binder: &mut Self| binder.expr(&ast::Expr::Identifier(name.clone()));
+            let (value, _) = self.within(Level::of(names.clone()), bind)?;
+            visible.push(Named::new("", &name.value, value));
+        }
+        let enclosing = std::mem::take(&mut self.levels);
+        let bound = self.within(Level::of(visible), |binder| binder.in_its_graph(query));
+        self.levels = enclosing;
+        let (rel, found) = self.drawn_for_each(rel, bound?.0);
+        for named in found.names {
+            if !named.is_named {
+                return Err(Error::syntax("each column of CALL needs a name").with_hint("add AS"));
+            }
+            check_new(&names, &Ident::new(&named.name)).map_err(|error| {
+                error.with_hint("CALL adds columns to the row; return only new names")
+            })?;
+            names.push(Named { table: String::new(), ..named });
+        }
+        let kind = if is_optional { JoinKind::Left } else { JoinKind::Inner };
+        Ok(Source { rel: rel.join(kind, found.rel, Vec::new()), names })
+    }
+
+    /// If a query draws random values, lets each row on the left collect its own result.
+    fn drawn_for_each(&mut self, left: Rel, query: Source) -> (Rel, Source) {
+        let mut is_volatile = false;
+        query.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+        if !is_volatile {
+            return (left, query);
+        }
+        let rows = self.all_of(query);
+        let outputs = rows.outputs.clone();
+        let Relation { rel, outputs: row, .. } = self.as_struct(rows);
+        let (column, of) = (self.new_column("rows"), row[0].data_type.clone().array());
+        let array = Expr::loop_over(SubqueryKind::Array(row[0].column), rel, of.clone());
+        let rows = self.elements_of(&Expr::column(column, of), &outputs, false);
+        (left.map(vec![(column, array)]), self.with_tables(rows))
     }
 
     /// Binds `LET`.
@@ -212,15 +263,30 @@ fn has_window(condition: &ast::Expr) -> bool {
     walk::expressions(condition, visit).is_break()
 }
 
-/// A set operation pairs the columns of its branches by their names.
-fn check_same_names(branches: &[Relation]) -> Result<()> {
+/// Drops the columns that a set operation does not return. It pairs the others by their names.
+fn choose_columns(branches: &mut [Relation], columns: Columns) -> Result<()> {
     let names =
         |rows: &Relation| BTreeSet::from_iter(rows.outputs.iter().map(|of| of.name.to_lowercase()));
-    let first = names(&branches[0]);
-    match branches.iter().find_map(|other| (&first ^ &names(other)).pop_first()) {
-        Some(name) => {
-            Err(Error::type_error(format!("not all queries of a set operation return `{name}`")))
+    let (first, others) = (names(&branches[0]), Vec::from_iter(branches[1..].iter().map(names)));
+    let kept = match columns {
+        Columns::Full => return Ok(()),
+        Columns::Left => first,
+        Columns::Inner => others.iter().fold(first, |common, other| &common & other),
+        Columns::Same => match others.iter().find_map(|other| (&first ^ other).pop_first()) {
+            None => return Ok(()),
+            Some(name) => {
+                let message = format!("not all queries of a set operation return `{name}`");
+                return Err(Error::type_error(message));
+            }
+        },
+    };
+    for branch in branches {
+        branch.outputs.retain(|output| kept.contains(&output.name.to_lowercase()));
+        if branch.outputs.is_empty() {
+            return Err(Error::type_error(
+                "the queries of a set operation have no column in common",
+            ));
         }
-        None => Ok(()),
     }
+    Ok(())
 }

@@ -13,7 +13,7 @@ use crate::googlesql::parse::graph::ast::{Chain, Condition, Filler, Link, Mode};
 use engine::tree::{Expr, ExprKind, JoinKind, Rel};
 use scalar::Type;
 use scalar::functions::graphs::{IS_ACYCLIC, IS_SIMPLE, IS_TRAIL, WALK};
-use scalar::graph::Tables;
+use scalar::graph::{Kind, Tables};
 use sqlparser::ast::{self, BinaryOperator, Ident};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -72,6 +72,8 @@ pub(super) struct Demand {
     pub quota: Option<Expr>,
     /// The only nodes at which such a path may end, if their keys are known.
     pub goals: Option<(Rel, Element)>,
+    /// The type of the costs, if they rank the paths.
+    pub cost: Option<Type>,
 }
 
 /// A chain that has been joined.
@@ -79,7 +81,7 @@ pub(super) struct Walked {
     pub nodes: Vec<Element>,
     /// For each link, its edge or its path. A path is there only if something needs it.
     links: Vec<Option<Expr>>,
-    /// The number of edges in each quantified pattern.
+    /// What ranks the path: its costs, or else the number of edges in each quantified pattern.
     pub lengths: Vec<Expr>,
     path_type: Type,
 }
@@ -215,10 +217,14 @@ impl<'w, 'b> Walker<'w, 'b> {
 
     /// Ends the scope. A condition that still lacks a variable fails with its name.
     pub fn finish(mut self) -> Result<(Rel, Vec<Named>)> {
+        self.settle_all()?;
+        Ok((self.rel.filter([self.late, self.last].concat()), self.names))
+    }
+
+    pub fn settle_all(&mut self) -> Result<()> {
         self.pending.iter_mut().for_each(|of| of.waits.clear());
         let hint = "a quantified pattern, or a path with a selector, sees only its own variables";
-        self.settle().map_err(|error| error.with_hint(hint))?;
-        Ok((self.rel.filter([self.late, self.last].concat()), self.names))
+        self.settle().map_err(|error| error.with_hint(hint))
     }
 
     /// Joins a chain. `first` is the node at the anchor, if the caller has it.
@@ -261,6 +267,9 @@ impl<'w, 'b> Walker<'w, 'b> {
             } else {
                 let (edge, ends) = self.edge(chain, &route, at, Some((from, side)))?;
                 links[at] = edge.whole().cloned();
+                if let (Link::Edge(filler, _), Some(of)) = (&chain.links[at], &demand.cost) {
+                    lengths.extend(self.cost(filler, of)?);
+                }
                 ends[1 - side].clone()
             };
             let node = stop(self, at + 1 - side, Some(place))?;
@@ -288,7 +297,10 @@ impl<'w, 'b> Walker<'w, 'b> {
         let names = || fillers.iter().flat_map(|filler| &filler.variable);
         let is_enough = |place: &Element| match place.state {
             State::Loaded(_) => true,
-            State::Reached { .. } => !loads && names().next().is_none(),
+            State::Reached { .. } => {
+                let has_labels = fillers.iter().any(|filler| filler.labels.is_some());
+                !(loads || names().next().is_some() || has_labels && place.has_dynamic_label())
+            }
             State::Referenced => false,
         };
         let mut node = match (place, names().find_map(|name| self.bound(name))) {
@@ -303,12 +315,18 @@ impl<'w, 'b> Walker<'w, 'b> {
             self.require(vec![node.is_among(tables)]);
             node.tables = &node.tables & tables;
         }
-        self.name(fillers, &node)?;
+        self.name(fillers, &node, Kind::Node)?;
         Ok(node)
     }
 
     /// Binds the variables of an element. One that has a value already must have the same.
-    fn name(&mut self, fillers: &[Filler], element: &Element) -> Result<()> {
+    fn name(&mut self, fillers: &[Filler], element: &Element, kind: Kind) -> Result<()> {
+        // The choice of its tables has checked the declared labels.
+        for labels in
+            fillers.iter().flat_map(|of| &of.labels).filter(|_| element.has_dynamic_label())
+        {
+            self.require(element.has_labels(kind, labels)?.conjuncts());
+        }
         for name in fillers.iter().flat_map(|filler| &filler.variable) {
             match self.bound(name) {
                 Some(bound) => self.require(element.same_as(&bound)),
@@ -330,7 +348,7 @@ impl<'w, 'b> Walker<'w, 'b> {
             return Err(tables::Error::internal("expected an edge, found a quantified pattern"));
         };
         let (edge, ends) = self.edges(filler, *direction, &route.ways[at], from)?;
-        self.name(std::slice::from_ref(filler), &edge)?;
+        self.name(std::slice::from_ref(filler), &edge, Kind::Edge)?;
         Ok((edge, ends))
     }
 }

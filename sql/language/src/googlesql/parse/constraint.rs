@@ -16,6 +16,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Word};
 use std::ops::ControlFlow;
 use tables::Result;
+use tables::catalog::clauses::{Action, Conduct};
 use tables::catalog::quoted_name;
 use tables::catalog::{OnDelete, Sequence};
 use tables::change::Expression;
@@ -120,14 +121,24 @@ fn references(
         Token::LParen => names(parser)?,
         _ => Vec::new(),
     };
-    let on_delete = actions(parser, extra)?;
+    let action = actions(parser, extra)?;
     let is_enforced = eat(parser, "ENFORCED") || !eat_all(parser, "NOT ENFORCED");
+    if action == Action::SetNull && !is_enforced {
+        return Err(Error::syntax(
+            "a foreign key with NOT ENFORCED cannot have ON DELETE SET NULL",
+        ));
+    }
+    // The entries belong to the last keys of the statement.
+    if action == Action::SetNull || !extra.restricts.is_empty() {
+        extra.restricts.push(Conduct::new(Action::NoAction, action));
+    }
+    let on_delete = if action == Action::Cascade { OnDelete::Cascade } else { OnDelete::NoAction };
     let key = NewForeignKey { name, columns, table, referenced, on_delete, is_enforced };
     Ok(Constraint::ForeignKey(key))
 }
 
 /// Parses `ON DELETE`, and the clauses that say what every foreign key does anyway.
-fn actions(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<OnDelete> {
+fn actions(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<Action> {
     const IMPLIED: [&str; 4] =
         ["ON UPDATE NO ACTION", "ON UPDATE RESTRICT", "MATCH SIMPLE", "NOT DEFERRABLE"];
     let mut action = None;
@@ -137,14 +148,17 @@ fn actions(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<OnDelete> {
             extra.note_extension(words, "leave it out");
         } else if action.is_none() && eat_all(parser, "ON DELETE RESTRICT") {
             extra.note_extension("ON DELETE RESTRICT", "write ON DELETE NO ACTION");
-            action = Some(OnDelete::NoAction);
+            action = Some(Action::NoAction);
+        } else if action.is_none() && eat_all(parser, "ON DELETE SET NULL") {
+            action = Some(Action::SetNull);
         } else if action.is_none() && is(&first, "ON") && is(&second, "DELETE") {
             parser.next_token();
-            action = Some(on_delete(parser)?);
+            let cascades = on_delete(parser)? == OnDelete::Cascade;
+            action = Some(if cascades { Action::Cascade } else { Action::NoAction });
         } else if third != Token::LParen && eat_all(parser, "ON UPDATE") {
             return Err(expected(parser, "NO ACTION or RESTRICT"));
         } else {
-            return Ok(action.unwrap_or(OnDelete::NoAction));
+            return Ok(action.unwrap_or(Action::NoAction));
         }
     }
 }

@@ -8,8 +8,10 @@ use sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, OrderBy, OrderByKind, Query,
     SelectItem, TableFactor, Visitor,
 };
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use tables::catalog::{Catalog, Object};
+use tables::catalog::{Catalog, Object, VectorIndex};
+use tables::json::{Json, Numbers};
 use tables::{Error, Result};
 
 /// Each function, with the `distance_type` of its index.
@@ -22,7 +24,14 @@ const FUNCTIONS: [(&str, &str); 3] = [
 /// Examines a query in either dialect.
 pub(crate) fn check(ast: &Ast, catalog: &Catalog) -> Result<()> {
     let (Ast::Query(query) | Ast::Explain { query, .. }) = ast else { return Ok(()) };
-    walk::visit(query, &mut Calls { catalog, sorting: Vec::new() })
+    let mut present = BTreeSet::new();
+    let _ = walk::expressions(query, |part| {
+        if let Expr::IsNotNull(operand) = part {
+            present.extend(name_of(operand).map(str::to_lowercase));
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    walk::visit(query, &mut Calls { catalog, sorting: Vec::new(), present })
         .break_value()
         .map_or(Ok(()), Err)
 }
@@ -31,6 +40,8 @@ struct Calls<'c> {
     catalog: &'c Catalog,
     /// For each enclosing query, the only keys of `ORDER BY` with `LIMIT`.
     sorting: Vec<Vec<Expr>>,
+    /// The columns that the statement tests with `IS NOT NULL`, in lower case.
+    present: BTreeSet<String>,
 }
 
 fn sort_key(query: &Query) -> Option<&Expr> {
@@ -103,15 +114,37 @@ impl Calls<'_> {
                 exact,
             ));
         }
-        if !list.args.iter().any(|argument| matches!(argument, FunctionArg::Named { .. })) {
-            return Err(refusal(format!("{name} without options"), "give num_leaves_to_search"));
+        let options = list.args.iter().find_map(|argument| match argument {
+            FunctionArg::Named { arg: FunctionArgExpr::Expr(options), .. } => Some(options),
+            _ => None,
+        });
+        if options.is_none_or(lacks_leaves) {
+            return Err(refusal(format!("{name} without its option"), "give num_leaves_to_search"));
         }
         let names = list.args.iter().filter_map(column_name);
-        if !names.flat_map(|name| self.columns_called(name)).any(|of| self.has_index(of, distance))
-        {
+        let names = names.flat_map(|name| self.columns_called(name));
+        let indexes = Vec::from_iter(names.flat_map(|of| self.indexes(of, distance)));
+        let Some(first) = indexes.first() else {
             return Err(refusal(format!("{name} without a vector index for {distance}"), exact));
+        };
+        match self.untested(first) {
+            Some(column) if indexes.iter().all(|index| self.untested(index).is_some()) => {
+                Err(refusal(
+                    format!("{name} for rows that its index lacks"),
+                    format!("add WHERE {column} IS NOT NULL"),
+                ))
+            }
+            _ => Ok(()),
         }
-        Ok(())
+    }
+
+    /// A column that can be NULL, and that the index tests, but not the statement.
+    fn untested(&self, index: &VectorIndex) -> Option<&str> {
+        let table = self.catalog.by_id(index.table)?.definition();
+        let columns = index.filter.iter().filter_map(|id| table.column(*id));
+        let tested = || self.present.iter().flat_map(|name| self.columns_called(name));
+        let mut names = columns.filter(|column| !column.not_null).map(|column| &column.name[..]);
+        names.find(|name| !tested().any(|own| own.eq_ignore_ascii_case(name)))
     }
 
     /// A name, and the columns that are properties with that name in some graph.
@@ -123,8 +156,12 @@ impl Calls<'_> {
         own.map(|property| property.value.trim_matches('`')).chain([name])
     }
 
-    fn has_index(&self, column: &str, distance: &str) -> bool {
-        self.catalog.objects.iter().filter_map(Object::vector_index).any(|index| {
+    fn indexes<'i>(
+        &'i self,
+        column: &'i str,
+        distance: &'i str,
+    ) -> impl Iterator<Item = &'i VectorIndex> {
+        self.catalog.objects.iter().filter_map(Object::vector_index).filter(move |index| {
             let table = self.catalog.by_id(index.table);
             let indexed =
                 table.and_then(|table| table.definition().column(*index.columns.first()?));
@@ -137,12 +174,29 @@ impl Calls<'_> {
     }
 }
 
+/// Whether the options are a literal without `num_leaves_to_search`.
+fn lacks_leaves(options: &Expr) -> bool {
+    let text = match options {
+        Expr::TypedString(literal) => literal.value.clone().into_string(),
+        Expr::Value(literal) => literal.value.clone().into_string(),
+        Expr::Cast { expr, .. } => return lacks_leaves(expr),
+        _ => None,
+    };
+    text.is_some_and(|text| {
+        !matches!(Json::parse(&text, Numbers::AsWritten), Ok(Json::Object(members))
+            if members.iter().any(|(name, _)| name == "num_leaves_to_search"))
+    })
+}
+
 fn column_name(argument: &FunctionArg) -> Option<&str> {
-    match argument {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(name))) => Some(&name.value),
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::CompoundIdentifier(path))) => {
-            Some(&path.last()?.value)
-        }
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument else { return None };
+    name_of(value)
+}
+
+fn name_of(column: &Expr) -> Option<&str> {
+    match column {
+        Expr::Identifier(name) => Some(&name.value),
+        Expr::CompoundIdentifier(path) => Some(&path.last()?.value),
         _ => None,
     }
 }

@@ -41,6 +41,10 @@ use tables::Result;
 use tables::catalog::Catalog;
 use tables::{Code, Error};
 
+/// Google's drivers look for the first sentence, set the option and try again.
+pub(crate) const KIND_HINT: &str = "please specify the sequence kind explicitly or set the database \
+    option `default_sequence_kind`. Its value is 'bit_reversed_positive'";
+
 /// Examines a query or a change of rows, also after `EXPLAIN`. The binder checks its types.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 
 use super::syntax::Examiner;
 use super::text::Text;
-use super::{alterations, limits, names, refusal, refuse_if, rules, views};
+use super::{KIND_HINT, alterations, limits, names, refusal, refuse_if, rules, views};
 use crate::bind::{self, Environment, Given, Parameters};
 use crate::googlesql::parse::hints::StatementHints;
 use crate::googlesql::{indexes, parse};
@@ -194,6 +194,8 @@ impl Transition<'_> {
                 &format!("a KEY of `{}` that is not unique", element.alias),
                 "use the primary key, or the columns of a unique index",
             )?;
+            self.text.check_name(&element.alias)?;
+            element.labels.iter().try_for_each(|label| self.text.check_name(&label.name))?;
             for property in element.properties() {
                 Examiner::default().part(&parse::stored(&property.value)?)?;
             }
@@ -233,6 +235,10 @@ impl Transition<'_> {
 
     fn column(&self, table: &Table, column: &ColumnDefinition) -> Result<()> {
         self.text.check_name(&column.name)?;
+        let lacks_kind = column.identity.is_some()
+            && self.text.has("AUTO_INCREMENT")
+            && !self.after.objects.reverses_bits();
+        refuse_if(lacks_kind, "AUTO_INCREMENT without a kind of sequence", KIND_HINT)?;
         let mut expressions =
             column.default.iter().chain(&column.on_update).chain(&column.generated);
         // Only the table knows whether a name from the proto bundle is an enum.
@@ -333,6 +339,9 @@ fn check_case(written: &str, declared: &str) -> Result<()> {
 }
 
 fn has_unique_key(catalog: &Catalog, element: &tables::internal::ElementTable) -> Result<bool> {
+    if element.is_view {
+        return Ok(true);
+    }
     let table = catalog.table(&element.table)?;
     let key = element.key.iter().map(|name| table.column(name));
     let key = key.collect::<Result<Vec<usize>>>()?;

@@ -17,7 +17,7 @@ use sqlparser::ast::{
     AccessExpr, BinaryOperator, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint,
     JoinOperator, LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query,
     Select, SelectFlavor, SelectItem, SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor,
-    TableSampleKind, TableSampleMethod, Visitor,
+    TableSampleKind, TableSampleMethod, ValueTableMode, Visitor,
 };
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
@@ -30,7 +30,13 @@ use tables::internal::stream_of_function;
 pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
     refuse_if(text.has("| > CALL"), "|> CALL", "write the operator without CALL")?;
     match ast {
-        Ast::Query(query) | Ast::Explain { query, .. } => Examiner::of(catalog).outermost(query),
+        Ast::Query(query) | Ast::Explain { query, .. } => {
+            let mode = query.body.as_select().and_then(|select| select.value_table_mode);
+            let is_value =
+                matches!(mode, Some(ValueTableMode::AsValue | ValueTableMode::DistinctAsValue));
+            refuse_if(is_value, "AS VALUE in the outermost query", "leave it out")?;
+            Examiner::of(catalog).outermost(query)
+        }
         Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => {
             statement(change, text, catalog)
         }

@@ -3,6 +3,7 @@
 use super::{is_listed, refusal, refuse_if};
 use crate::bind::{Form, Operand};
 use crate::googlesql::bind::conversions::cost;
+use crate::googlesql::bind::time::positional;
 use crate::googlesql::parse::expression::name_of;
 use engine::tree::{Expr, ExprKind};
 use scalar::{Datum, Type};
@@ -94,7 +95,7 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
     }
 }
 
-/// Whether a comparison has a literal text. A parameter takes the type that it needs.
+/// Whether a comparison or `CONCAT` has a literal text. A parameter takes the type that it needs.
 fn takes_text_for_bytes(node: &ast::Expr) -> bool {
     let is_text = |operand: &ast::Expr| {
         use ast::Value::{DoubleQuotedString, SingleQuotedString};
@@ -102,6 +103,9 @@ fn takes_text_for_bytes(node: &ast::Expr) -> bool {
             if matches!(literal.value, SingleQuotedString(_) | DoubleQuotedString(_)))
     };
     match node {
+        ast::Expr::Function(call) if is_listed("CONCAT", &name_of(&call.name)) => {
+            positional(call).is_some_and(|arguments| arguments.into_iter().any(is_text))
+        }
         ast::Expr::BinaryOp { left, right, .. } => is_text(left) || is_text(right),
         ast::Expr::Between { low, high, .. } => is_text(low) || is_text(high),
         ast::Expr::InList { list, .. } => list.iter().any(is_text),

@@ -1,10 +1,12 @@
 //! Checks schema changes.
 
 use super::queries::check_part;
+use crate::googlesql::strict::KIND_HINT;
 use crate::googlesql::strict::{refusal, refuse_if};
 use crate::postgres::parse::{self, Alteration, Ddl, Facts, ObjectClass};
 use crate::syntax::Ast;
 use tables::Result;
+use tables::catalog::clauses::{Action, Conduct};
 use tables::catalog::{Catalog, Numbering};
 use tables::change::edit::{SequenceOption, TableEdit};
 use tables::change::{
@@ -119,11 +121,8 @@ impl Examiner<'_> {
     fn sequence(&self, may_ascend: bool, options: &[SequenceOption]) -> Result<()> {
         let hint = "write BIT_REVERSED_POSITIVE, SKIP RANGE or START COUNTER WITH";
         refuse_if(!options.is_empty(), "this option of a sequence", hint)?;
-        // Google's drivers look for the first sentence, set the option and try again.
-        let hint = "please specify the sequence kind explicitly or set the database option \
-                    `default_sequence_kind`. Its value is 'bit_reversed_positive'";
         let has_no_kind = may_ascend && !self.catalog.objects.reverses_bits();
-        refuse_if(has_no_kind, "a sequence or a serial column without a kind", hint)
+        refuse_if(has_no_kind, "a sequence or a serial column without a kind", KIND_HINT)
     }
 
     fn index(&self, index: &CreateIndex) -> Result<()> {
@@ -199,8 +198,9 @@ fn check_key(base: Option<BaseType>) -> Result<()> {
 fn check_foreign_key(key: &NewForeignKey, clauses: &Clauses) -> Result<()> {
     let hint = "write REFERENCES table (column, …)";
     refuse_if(key.referenced.is_empty(), "REFERENCES without columns", hint)?;
-    let is_plain = clauses.restricts.iter().all(|conduct| *conduct == Default::default());
-    let hint = "write only ON DELETE CASCADE or ON DELETE NO ACTION";
+    let known = [Conduct::default(), Conduct::new(Action::NoAction, Action::SetNull)];
+    let is_plain = clauses.restricts.iter().all(|conduct| known.contains(conduct));
+    let hint = "write only ON DELETE with CASCADE, SET NULL or NO ACTION";
     refuse_if(!is_plain, "this clause of a foreign key", hint)
 }
 

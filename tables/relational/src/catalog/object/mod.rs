@@ -246,6 +246,7 @@ impl Object {
             K::View(view) if has_mark_8(&view.query) => LEVEL_8,
             K::View(view) if is_marked(&view.query) => LEVEL_7,
             K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
+            K::Graph(graph) if graph.needs_level_8() => LEVEL_8,
             K::Enum(_) | K::Graph(_) => LEVEL_7,
             K::View(_) | K::Sequence(_) | K::Schema => LEVEL_3,
             K::Role(_) | K::Bundle(_) => LEVEL_4,

@@ -122,6 +122,7 @@ impl Change {
                 is_new(column)
             }
             Change::CreateTable(table) => table.columns.iter().any(is_new),
+            Change::CreateGraph { graph, .. } => graph.needs_level_8(),
             _ => false,
         }
     }

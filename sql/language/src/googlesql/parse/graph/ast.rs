@@ -17,9 +17,16 @@ pub struct Query {
 }
 
 impl Query {
-    /// The statements of all its stages and branches.
-    pub fn statements(&self) -> impl Iterator<Item = &Statement> {
-        self.stages.iter().flat_map(|stage| &stage.branches).flatten()
+    /// The statements of all its stages and branches, each `CALL` before its own.
+    pub fn statements(&self) -> Vec<&Statement> {
+        let mut all = Vec::new();
+        for statement in self.stages.iter().flat_map(|stage| &stage.branches).flatten() {
+            all.push(statement);
+            if let Statement::Call { query, .. } = statement {
+                all.extend(query.statements());
+            }
+        }
+        all
     }
 
     /// The names that its statements define.
@@ -38,7 +45,10 @@ impl Query {
                         _ => None,
                     }))
                 }
-                Statement::Filter(_) | Statement::Order(_) | Statement::Page(_) => {}
+                Statement::Call { .. }
+                | Statement::Filter(_)
+                | Statement::Order(_)
+                | Statement::Page(_) => {}
             }
         }
         all
@@ -48,8 +58,18 @@ impl Query {
 pub struct Stage {
     /// What the operator combines. Each has the rows of the stage before as its input.
     pub branches: Vec<Vec<Statement>>,
-    /// The operator, and whether it has `ALL`.
-    pub operator: Option<(SetOperator, bool)>,
+    /// The operator, whether it has `ALL`, and the columns of its result.
+    pub operator: Option<(SetOperator, bool, Columns)>,
+}
+
+/// Which names of its branches a set operation returns. A branch has NULL for those that it lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Columns {
+    /// All branches must have the same.
+    Same,
+    Full,
+    Left,
+    Inner,
 }
 
 pub enum Statement {
@@ -57,6 +77,12 @@ pub enum Statement {
         is_optional: bool,
         paths: Vec<Path>,
         filter: Option<Expr>,
+    },
+    /// A query that runs for each row, and sees only these variables of it.
+    Call {
+        is_optional: bool,
+        variables: Vec<Ident>,
+        query: Box<Query>,
     },
     Filter(Expr),
     Let(Vec<(Ident, Expr)>),
@@ -94,10 +120,11 @@ pub struct Path {
 }
 
 /// Which of the paths between two nodes count. `ANY` takes the shortest too.
-pub enum Selector {
-    /// This number of them.
-    Shortest(Box<Expr>),
-    AllShortest,
+pub struct Selector {
+    /// The number of the best paths. `None` stands for all that are as good as the first.
+    pub count: Option<Box<Expr>>,
+    /// Whether the costs of the edges rank them, and not their number.
+    pub is_cheapest: bool,
 }
 
 /// A path pattern without its parentheses. Stops and links alternate, and stops are at both ends.
@@ -163,6 +190,8 @@ pub struct Filler {
     pub labels: Option<Labels>,
     /// The index of `FORCE_INDEX`.
     pub index: Option<String>,
+    /// `COST`, which only an edge has.
+    pub cost: Option<Box<Expr>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

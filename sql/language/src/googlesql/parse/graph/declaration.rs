@@ -8,12 +8,13 @@
 
 use crate::googlesql::parse::ddl::{eat, eat_all};
 use crate::googlesql::parse::expression::of_property;
-use crate::googlesql::parse::spelling::is;
-use crate::googlesql::parse::{expected, from_parser, unsupported};
+use crate::googlesql::parse::{expected, from_parser};
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use std::collections::BTreeSet;
+use tables::catalog::Dialect;
 use tables::internal::{Change, ElementTable, End, Graph, Label, Property};
 use tables::{Error, Result};
 
@@ -27,7 +28,7 @@ pub(in crate::googlesql::parse) fn create(
         return Err(Error::syntax("a graph cannot have both OR REPLACE and IF NOT EXISTS"));
     }
     let name = Name::parse(parser)?.text;
-    refuse_options(parser)?;
+    let first = options(parser)?;
     expect(parser, "NODE TABLES")?;
     let mut elements = list(parser, |parser| element(parser, false))?;
     if eat_all(parser, "EDGE TABLES") {
@@ -44,8 +45,8 @@ pub(in crate::googlesql::parse) fn create(
         }
         elements.extend(edges);
     }
-    refuse_options(parser)?;
-    Ok(Change::CreateGraph { name, or_replace, if_not_exists, graph: Graph { elements } }.into())
+    let graph = Graph { elements, options: or_options(first, parser)? };
+    Ok(Change::CreateGraph { name, or_replace, if_not_exists, graph }.into())
 }
 
 fn element(parser: &mut Parser<'_>, is_edge: bool) -> Result<ElementTable> {
@@ -57,7 +58,7 @@ fn element(parser: &mut Parser<'_>, is_edge: bool) -> Result<ElementTable> {
     } else {
         None
     };
-    let mut labels = Vec::new();
+    let (first, mut labels) = (options(parser)?, Vec::new());
     loop {
         let name = if eat(parser, "LABEL") {
             word(parser)?
@@ -71,12 +72,29 @@ fn element(parser: &mut Parser<'_>, is_edge: bool) -> Result<ElementTable> {
     if labels.is_empty() {
         labels.push(label(parser, alias.clone())?);
     }
-    if is(&parser.peek_token_ref().token, "DYNAMIC") {
-        let what = parser.peek_nth_token_ref(1).token.to_string().to_uppercase();
-        return Err(unsupported(parser, &format!("DYNAMIC {what}")));
+    let mut dynamic = [None, None];
+    while eat(parser, "DYNAMIC") {
+        let is_next =
+            |at: &usize| dynamic[*at].is_none() && eat(parser, ["LABEL", "PROPERTIES"][*at]);
+        let at = (0..2)
+            .find(is_next)
+            .ok_or_else(|| expected(parser, "LABEL or PROPERTIES, once each"))?;
+        parser.expect_token(&Token::LParen).map_err(from_parser)?;
+        dynamic[at] = Some(word(parser)?);
+        parser.expect_token(&Token::RParen).map_err(from_parser)?;
     }
-    refuse_options(parser)?;
-    Ok(ElementTable { alias, table, key, labels, ends })
+    let ([dynamic_label, dynamic_properties], options) = (dynamic, or_options(first, parser)?);
+    Ok(ElementTable {
+        alias,
+        table,
+        key,
+        labels,
+        ends,
+        is_view: false,
+        dynamic_label,
+        dynamic_properties,
+        options,
+    })
 }
 
 fn end(parser: &mut Parser<'_>, words: &str) -> Result<End> {
@@ -91,8 +109,8 @@ fn end(parser: &mut Parser<'_>, words: &str) -> Result<End> {
 
 /// Parses the properties of a label. Without a clause, they are all columns.
 fn label(parser: &mut Parser<'_>, name: String) -> Result<Label> {
-    refuse_options(parser)?;
-    let mut label = Label { name, properties: Vec::new(), all_except: None };
+    let mut label =
+        Label { name, properties: Vec::new(), all_except: None, options: options(parser)? };
     if eat_all(parser, "NO PROPERTIES") {
         return Ok(label);
     }
@@ -113,8 +131,7 @@ fn property(parser: &mut Parser<'_>) -> Result<Property> {
         Some(column) => column,
         None => return Err(expected(parser, "AS and the name of the property")),
     };
-    refuse_options(parser)?;
-    Ok(Property { name, value })
+    Ok(Property { name, value, options: options(parser)? })
 }
 
 /// Parses a list in parentheses. It has at least one item, and may end with a comma.
@@ -155,9 +172,51 @@ fn expect(parser: &mut Parser<'_>, words: &str) -> Result<()> {
     if eat_all(parser, words) { Ok(()) } else { Err(expected(parser, words)) }
 }
 
-fn refuse_options(parser: &Parser<'_>) -> Result<()> {
-    if is(&parser.peek_token_ref().token, "OPTIONS") {
-        return Err(unsupported(parser, "OPTIONS in a property graph"));
+/// Parses `OPTIONS (description = '…', synonyms = ['…'])`, and returns the text in its parentheses.
+fn options(parser: &mut Parser<'_>) -> Result<Option<String>> {
+    let option = |parser: &mut Parser<'_>| {
+        if eat(parser, "DESCRIPTION") {
+            parser.expect_token(&Token::Eq).map_err(from_parser)?;
+            return Ok(("description", text(parser)?));
+        }
+        if !eat(parser, "SYNONYMS") {
+            return Err(expected(parser, "description or synonyms"));
+        }
+        for sign in [Token::Eq, Token::LBracket] {
+            parser.expect_token(&sign).map_err(from_parser)?;
+        }
+        let mut all = Vec::new();
+        while !parser.consume_token(&Token::RBracket) {
+            if !all.is_empty() {
+                parser.expect_token(&Token::Comma).map_err(from_parser)?;
+            }
+            all.push(text(parser)?);
+        }
+        Ok(("synonyms", format!("[{}]", all.join(", "))))
+    };
+    let Some(all) = eat(parser, "OPTIONS").then(|| list(parser, option)).transpose()? else {
+        return Ok(None);
+    };
+    let (names, texts): (BTreeSet<&str>, Vec<String>) =
+        all.iter().map(|(name, value)| (*name, format!("{name} = {value}"))).unzip();
+    if names.len() < texts.len() {
+        return Err(Error::syntax("an option of a graph is set twice"));
     }
-    Ok(())
+    Ok(Some(texts.join(", ")))
+}
+
+/// Options can stand in one of two places.
+fn or_options(first: Option<String>, parser: &mut Parser<'_>) -> Result<Option<String>> {
+    if first.is_some() { Ok(first) } else { options(parser) }
+}
+
+/// Parses a string, and returns its literal.
+fn text(parser: &mut Parser<'_>) -> Result<String> {
+    let (Token::SingleQuotedString(text) | Token::DoubleQuotedString(text)) =
+        parser.peek_token().token
+    else {
+        return Err(expected(parser, "a string"));
+    };
+    parser.advance_token();
+    Ok(Dialect::GoogleSql.string(&text))
 }

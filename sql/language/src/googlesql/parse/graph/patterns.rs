@@ -6,7 +6,8 @@ use super::ast::{
 use super::reader::Reader;
 use crate::googlesql::parse::hints::INDEX_OF_ELEMENT;
 use crate::googlesql::parse::spelling::is;
-use crate::googlesql::parse::{expected, position, unsupported};
+use crate::googlesql::parse::{expected, position};
+use scalar::graph::Kind;
 use sqlparser::ast::{BinaryOperator, Expr, Ident, Value};
 use sqlparser::tokenizer::Token;
 use tables::{Error, Result};
@@ -31,6 +32,25 @@ impl Chain {
     fn add_link(&mut self, link: Link) {
         self.links.push(link);
         self.stops.push(Vec::new());
+    }
+
+    /// Under `CHEAPEST`, each repetition must cost something. Elsewhere a cost has no meaning.
+    fn check_costs(&self, is_cheapest: bool) -> Result<()> {
+        let fillers = self.fillers();
+        let with_cost = || fillers.iter().filter(|(filler, ..)| filler.cost.is_some());
+        let is_free = |(at, link): (usize, &Link)| {
+            matches!(link, Link::Repeat(_)) && with_cost().all(|(.., own)| *own != Some(at))
+        };
+        let fault = match (is_cheapest, with_cost().next()) {
+            _ if with_cost().any(|(_, kind, _)| *kind == Kind::Node) => "only an edge has a COST",
+            (false, Some(_)) => "COST needs CHEAPEST before the path",
+            (true, None) => "CHEAPEST needs an edge with a COST",
+            (true, _) if self.links.iter().enumerate().any(is_free) => {
+                "under CHEAPEST, each quantified pattern needs an edge with a COST"
+            }
+            _ => return Ok(()),
+        };
+        Err(Error::syntax(fault).with_hint("write ANY CHEAPEST (a)-[e COST e.price]->{1,5}(b)"))
     }
 
     /// Appends a chain. Its first stop merges with the last stop of this chain.
@@ -63,25 +83,27 @@ impl Reader<'_> {
     pub(super) fn path(&mut self) -> Result<Path> {
         let variable = (*self.peek(1) == Token::Eq).then(|| self.name()).transpose()?;
         self.eat_sign(&Token::Eq);
-        let selector = self.selector()?;
-        Ok(Path { variable, selector, chain: self.chain()? })
+        let at = position(self.parser.peek_token().span);
+        let (selector, chain) = (self.selector()?, self.chain()?);
+        let is_cheapest = selector.as_ref().is_some_and(|of| of.is_cheapest);
+        chain.check_costs(is_cheapest).map_err(|error| error.at(at))?;
+        Ok(Path { variable, selector, chain })
     }
 
     fn selector(&mut self) -> Result<Option<Selector>> {
         let (is_all, is_any) = (self.eat("ALL"), self.eat("ANY"));
-        if self.is_at(&["CHEAPEST"]) {
-            return Err(unsupported(&self.parser, "CHEAPEST"));
-        }
-        let is_shortest = self.eat("SHORTEST");
+        let is_cheapest = self.eat("CHEAPEST");
+        let is_ranked = is_cheapest || self.eat("SHORTEST");
         let has_count = matches!(self.peek(0), Token::Number(..) | Token::Placeholder(_));
-        Ok(match (is_all, is_any, is_shortest) {
+        let count = match (is_all, is_any, is_ranked) {
             (true, true, _) => return Err(expected(&self.parser, "only one of ALL and ANY")),
-            (true, _, true) => Some(Selector::AllShortest),
-            (_, false, false) => None,
-            (_, true, _) if is_shortest || !has_count => Some(Selector::Shortest(number(1).into())),
-            _ if has_count => Some(Selector::Shortest(self.operand()?.into())),
+            (true, _, true) => None,
+            (_, false, false) => return Ok(None),
+            (_, true, _) if is_ranked || !has_count => Some(number(1).into()),
+            _ if has_count => Some(self.operand()?.into()),
             _ => return Err(expected(&self.parser, "the number of paths")),
-        })
+        };
+        Ok(Some(Selector { count, is_cheapest }))
     }
 
     /// Reads a mode, if there is one, and the parts of a path.
@@ -183,7 +205,13 @@ impl Reader<'_> {
     /// Reads the contents of a node or an edge. `{name: value}` becomes the condition `x.name = value`.
     fn filler(&mut self, all: &mut Vec<Condition>) -> Result<Filler> {
         let index = self.eat_sign(&INDEX_OF_ELEMENT).then(|| self.name()).transpose()?;
-        let is_named = matches!(self.peek(0), Token::Word(_)) && !self.is_at(&["IS", "WHERE"]);
+        // A variable can be called `cost`.
+        let follows_name =
+            matches!(self.peek(1), Token::RBracket | Token::RParen | Token::Colon | Token::LBrace)
+                || ["IS", "WHERE", "COST"].iter().any(|word| is(self.peek(1), word));
+        let is_named = matches!(self.peek(0), Token::Word(_))
+            && !self.is_at(&["IS", "WHERE"])
+            && (follows_name || !self.is_at(&["COST"]));
         let mut variable = is_named.then(|| self.name()).transpose()?;
         let has_labels = self.eat_sign(&Token::Colon) || self.eat("IS");
         let labels = has_labels.then(|| self.labels()).transpose()?;
@@ -200,12 +228,10 @@ impl Reader<'_> {
             self.expect_sign(&Token::RBrace)?;
         }
         conditions.extend(self.eat("WHERE").then(|| self.expr()).transpose()?);
-        if self.is_at(&["COST"]) {
-            return Err(unsupported(&self.parser, "COST, which belongs to CHEAPEST,"));
-        }
+        let cost = self.eat("COST").then(|| self.expr().map(Box::new)).transpose()?;
         let home = Vec::from_iter(variable.clone());
         all.extend(conditions.into_iter().map(|expr| Condition { expr, home: home.clone() }));
-        Ok(Filler { variable, labels, index: index.map(|name| name.value) })
+        Ok(Filler { variable, labels, index: index.map(|name| name.value), cost })
     }
 
     pub(super) fn labels(&mut self) -> Result<Labels> {

@@ -1,8 +1,7 @@
 //! The statements of a graph query, such as `MATCH`, `FILTER` and `RETURN`.
 
-use super::ast::{Page, Projection, Query, Stage, Statement};
+use super::ast::{Columns, Page, Projection, Query, Stage, Statement};
 use super::reader::Reader;
-use crate::googlesql::parse::spelling::is;
 use crate::googlesql::parse::{expected, position, unsupported};
 use sqlparser::ast::{
     Expr, Ident, OrderByExpr, OrderByOptions, SelectItem, SelectItemQualifiedWildcardKind,
@@ -36,20 +35,36 @@ impl Reader<'_> {
         let operators = [SetOperator::Union, SetOperator::Intersect, SetOperator::Except];
         loop {
             let at = position(self.parser.peek_token().span);
+            let columns = self.columns();
             let Some(operator) = operators.into_iter().find(|of| self.eat(&of.to_string())) else {
-                return Ok(stage);
+                let error = || expected(&self.parser, "UNION, INTERSECT or EXCEPT");
+                return if columns == Columns::Same { Ok(stage) } else { Err(error()) };
             };
             let is_all = self.eat("ALL");
             if !is_all && !self.eat("DISTINCT") {
                 return Err(expected(&self.parser, "ALL or DISTINCT"));
             }
-            if *stage.operator.get_or_insert((operator, is_all)) != (operator, is_all) {
+            let own = (operator, is_all, columns);
+            if *stage.operator.get_or_insert(own) != own {
                 let error =
                     Error::syntax("a graph query cannot have different set operations in a row");
                 return Err(error.at(at).with_hint("write NEXT between them"));
             }
             stage.branches.push(self.statements(true)?);
         }
+    }
+
+    /// Reads the words before the operator of a set operation.
+    fn columns(&mut self) -> Columns {
+        let spellings = [
+            ("FULL OUTER", Columns::Full),
+            ("FULL", Columns::Full),
+            ("OUTER", Columns::Full),
+            ("LEFT OUTER", Columns::Left),
+            ("LEFT", Columns::Left),
+            ("INNER", Columns::Inner),
+        ];
+        spellings.into_iter().find(|(words, _)| self.eat(words)).map_or(Columns::Same, |own| own.1)
     }
 
     /// Reads statements up to a `RETURN`. Without one, they return all variables.
@@ -77,13 +92,14 @@ impl Reader<'_> {
     }
 
     fn statement(&mut self) -> Result<Option<Statement>> {
-        if self.is_at(&["CALL"]) || self.is_at(&["OPTIONAL"]) && is(self.peek(1), "CALL") {
-            return Err(unsupported(&self.parser, "CALL in a graph query"));
-        }
         Ok(Some(if self.eat("MATCH") {
             self.matching(false)?
         } else if self.eat("OPTIONAL MATCH") {
             self.matching(true)?
+        } else if self.eat("CALL") {
+            self.call(false)?
+        } else if self.eat("OPTIONAL CALL") {
+            self.call(true)?
         } else if self.eat("FILTER") {
             self.eat("WHERE");
             Statement::Filter(self.expr()?)
@@ -110,6 +126,24 @@ impl Reader<'_> {
         let paths = self.separated(&Token::Comma, Self::path)?;
         let filter = self.eat("WHERE").then(|| self.expr()).transpose()?;
         Ok(Statement::Match { is_optional, paths, filter })
+    }
+
+    /// Reads what follows `CALL`.
+    fn call(&mut self, is_optional: bool) -> Result<Statement> {
+        if matches!(self.peek(0), Token::Word(_)) {
+            return Err(unsupported(&self.parser, "CALL of a function")
+                .with_hint("write CALL (variable, …) { query }"));
+        }
+        self.expect_sign(&Token::LParen)?;
+        let has_variables = *self.peek(0) != Token::RParen;
+        let variables = has_variables.then(|| self.separated(&Token::Comma, Self::name));
+        let variables = variables.transpose()?.unwrap_or_default();
+        self.expect_sign(&Token::RParen)?;
+        if *self.peek(0) != Token::LBrace {
+            return Err(expected(&self.parser, "`{`"));
+        }
+        let query = Box::new(self.nested(|reader| reader.query(true))?);
+        Ok(Statement::Call { is_optional, variables, query })
     }
 
     /// Reads what follows `FOR`.
