@@ -271,17 +271,25 @@ fn mark_names(tokens: &mut [TokenWithSpan]) {
 /// The words of other databases that stand before `JOIN`, and that GoogleSQL takes for an alias.
 const JOIN_WORDS: [Keyword; 3] = [Keyword::ANTI, Keyword::SEMI, Keyword::ASOF];
 
-/// Those of [`JOIN_WORDS`] that qualify a name in a statement, as in `anti.id`.
+/// Those of [`JOIN_WORDS`] that must be aliases before `JOIN`. Such a word qualifies a name, as in
+/// `anti.id`, and the statement declares it nowhere else.
 fn join_words_as_tables(tokens: &[TokenWithSpan]) -> Vec<Keyword> {
-    let words = tokens.iter().enumerate().map(|(index, word)| (index, keyword_of(&word.token)));
-    let is_name = |(index, word): &(usize, Keyword)| {
-        let next = || tokens[index + 1..].iter().find(|next| !is_blank(next));
-        JOIN_WORDS.contains(word) && next().is_some_and(|next| next.token == Token::Period)
-    };
-    let mut names = Vec::from_iter(words.filter(is_name).map(|(_, word)| word));
-    names.sort();
-    names.dedup();
-    names
+    let (mut qualifiers, mut declared) = (Vec::new(), Vec::new());
+    for (index, word) in tokens.iter().map(|own| keyword_of(&own.token)).enumerate() {
+        if !JOIN_WORDS.contains(&word) {
+            continue;
+        }
+        let found = match tokens[index + 1..].iter().find(|next| !is_blank(next)) {
+            Some(next) if is(&next.token, "JOIN") => continue,
+            Some(next) if next.token == Token::Period => &mut qualifiers,
+            _ => &mut declared,
+        };
+        if !found.contains(&word) {
+            found.push(word);
+        }
+    }
+    qualifiers.retain(|word| !declared.contains(word));
+    qualifiers
 }
 
 /// Whether the first of `rest` says how a table is joined. An alias that nothing uses would turn
