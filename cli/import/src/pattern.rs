@@ -26,7 +26,7 @@ pub fn paths(name: &str) -> Result<Option<Vec<String>>, String> {
 /// The columns of all files, each with a type that holds the values of all.
 ///
 /// # Errors
-/// A heading has different names, because it resembles another one.
+/// Similar headings would put different values into one column.
 pub fn united(files: &[Vec<(Source, Type)>]) -> Result<Vec<Field>, String> {
     let mut all: Vec<(Source, Type)> = Vec::new();
     let mut headings: HashMap<&str, BTreeSet<&str>> = HashMap::new();
@@ -48,10 +48,21 @@ pub fn united(files: &[Vec<(Source, Type)>]) -> Result<Vec<Field>, String> {
     for (source, data_type) in files.iter().flatten() {
         match all.iter_mut().find(|(known, _)| known.name == source.name) {
             None => all.push((source.clone(), *data_type)),
+            Some((known, _)) if signs(&known.heading) != signs(&source.heading) => {
+                return Err(format!(
+                    "the headings '{}' and '{}' would be one column\nHint: read each file alone",
+                    known.heading, source.heading
+                ));
+            }
             Some(known) => widen(known, source, *data_type),
         }
     }
     Ok(all.iter().map(|(source, data_type)| Field::new(&source.name, *data_type)).collect())
+}
+
+/// The signs that change what a heading means, such as a currency. The column's name drops them.
+fn signs(heading: &str) -> String {
+    heading.chars().filter(|sign| "$€£¥%".contains(*sign)).collect()
 }
 
 fn widen((known, known_type): &mut (Source, Type), other: &Source, other_type: Type) {

@@ -43,6 +43,8 @@ fn a_pattern_changes_no_value() {
     ];
     assert_eq!(rows(shell(&files, &["FROM 'n-*.csv'"])), "x,p|9007199254740993,$5|1.5,€5");
     shell(&files, &["FROM 's-*.csv'"]).fails(&["resembles another heading"]);
+    let currencies = [("c-1.csv", "Price ($)\n1\n"), ("c-2.csv", "Price (€)\n2\n")];
+    shell(&currencies, &["FROM 'c-*.csv'"]).fails(&["would be one column"]);
 }
 
 #[test]
