@@ -108,7 +108,7 @@ go-clients: build ## Google's clients for Go, and Porcupine on three servers; ne
 java-clients: build ## Google's client for Java, JDBC, Hibernate, Flyway and Beam; needs Java and Maven
 	@scripts/java-clients.sh "$(PROGRAM)"
 
-postgres-clients: build ## six drivers of PostgreSQL, pandas, pgbench and Django at the PostgreSQL port
+postgres-clients: build ## six drivers of PostgreSQL, pandas, pgbench, Django and pgvector's package at the PostgreSQL port
 	@scripts/postgres-clients.sh "$(PROGRAM)"
 
 postgres-schedules: build ## concurrent sessions and PostgreSQL's isolation specs, beside a real PostgreSQL

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Runs PostgreSQL's drivers and pgbench against Meridian. Those whose tools are missing are skipped.
 # Usage: postgres-clients.sh PATH/TO/meridian [SUITE…]
-# The suites are psycopg, psycopg2, asyncpg, pandas, node, jdbc, pgx, pgbench and django.
+# The suites are psycopg, psycopg2, asyncpg, pandas, node, jdbc, pgx, pgbench, django and pgvector.
 set -euo pipefail
 
 # tests/clients/postgres/go.mod has the version of pgx.
 PYTHON=("psycopg[binary]==3.3.11" psycopg-pool==3.3.4 psycopg2-binary==2.9.13 asyncpg==0.32.0
-    sqlalchemy==2.1.10 pandas==3.1.2)
+    sqlalchemy==2.1.10 pandas==3.1.2 pgvector==0.5.1)
 NODE=pg@8.23.1
 JDBC=42.7.15
 DJANGO=5.2.20
@@ -14,7 +14,7 @@ DJANGO=5.2.20
 MERIDIAN=$(realpath "${1:?usage: postgres-clients.sh PATH/TO/meridian [SUITE…]}")
 export MERIDIAN
 suites=("${@:2}")
-[ $# -gt 1 ] || suites=(psycopg psycopg2 asyncpg pandas node jdbc pgx pgbench django)
+[ $# -gt 1 ] || suites=(psycopg psycopg2 asyncpg pandas node jdbc pgx pgbench django pgvector)
 scripts=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 cache=$(realpath -m "${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}")
 folder=$cache/postgres-clients-$(echo "${PYTHON[*]} $NODE $JDBC $(python3 --version)" | cksum | cut -d ' ' -f 1)
@@ -48,6 +48,12 @@ run() {
     timeout 10m "$scripts/loopback.sh" python3 run.py "$@" </dev/null || failed+=("$suite")
 }
 
+run_with_django() {
+    provide "django-$DJANGO" python3 -m pip install --quiet --disable-pip-version-check \
+        --target "$work/django-$DJANGO" "Django==$DJANGO"
+    PYTHONPATH=$PYTHONPATH:$folder/django-$DJANGO run python3 "$1"
+}
+
 provide python python3 -m pip install --quiet --disable-pip-version-check --target "$work/python" "${PYTHON[@]}"
 for suite in "${suites[@]}"; do
     case $suite in
@@ -76,10 +82,9 @@ for suite in "${suites[@]}"; do
             ;;
         django)
             has pg_config || continue
-            provide "django-$DJANGO" python3 -m pip install --quiet --disable-pip-version-check \
-                --target "$work/django-$DJANGO" "Django==$DJANGO"
-            PYTHONPATH=$PYTHONPATH:$folder/django-$DJANGO run python3 guide.py
+            run_with_django guide.py
             ;;
+        pgvector) run_with_django vectors.py ;;
         *) echo "postgres-clients: there is no suite $suite" >&2 && exit 2 ;;
     esac
 done

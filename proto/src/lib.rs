@@ -11,6 +11,7 @@
 //!   operations, and the replies. `ranges`: reads of several ranges (R7, R8).
 //!   `filter`: tests with which a server leaves rows out (R9). `reduction`: the columns and totals
 //!   that it sends (R13). `page_builder`: applies both. `claim`: locks on columns (X17).
+//!   `vectors`: bounds on the distances of stored vectors (N9).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
 //! - [`locks`]: a group's locks, for display.
@@ -85,6 +86,8 @@ pub mod stamp;
 #[doc(hidden)]
 pub mod units;
 pub mod universe;
+#[doc(hidden)]
+pub mod vectors;
 
 pub use command::Command;
 pub use error::Error;

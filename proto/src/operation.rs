@@ -15,6 +15,7 @@ use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::{Key, KeyRange, Write};
 use crate::locking::{self, Detail, Release, TableMode};
 use crate::ranges::RangeRead;
+use crate::reduction;
 use crate::request::{Age, Members, ReadAt, ReadSet, Receipt, ReplyBody};
 use crate::staging;
 use crate::stamp::{self, Stamps};
@@ -445,6 +446,11 @@ impl Operation {
     pub fn drop_terms_above(&mut self, level: u32) {
         if level >= locking::LEVEL {
             return;
+        }
+        if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self
+            && read.level() > reduction::LEVEL
+        {
+            read.unfold();
         }
         if let Operation::Read(Read { claim, detail, .. }) = self {
             (*claim, *detail) = (TableMode::for_older_leader(*claim), Detail::default());

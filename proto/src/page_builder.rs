@@ -3,13 +3,14 @@
 //!
 //! ```text
 //!   row ──▶ filter ──▶ cut to the columns ──▶ fold ──▶ page
-//!             │ fails         │ not understood  ▲ totals, first rows
+//!             │ fails         │ not understood  ▲ totals, first or nearest rows
 //!             ▼               └─────────────────┼───────▶ page
 //!          left out
 //! ```
 
 mod fields;
 mod first;
+mod nearest;
 #[cfg(test)]
 mod tests;
 mod totals;
@@ -23,6 +24,7 @@ use crate::ranges::RangeRead;
 use crate::reduction::{EXAMINED_BYTES_MAX, Fold};
 use fields::Fields;
 use first::First;
+use nearest::Nearest;
 use totals::Totals;
 
 /// Once a page has this many rows, it is expected to fill up.
@@ -51,6 +53,7 @@ pub struct PageBuilder<'r> {
 enum Held<'r> {
     Totals(Totals<'r>),
     First(First<'r>),
+    Nearest(Nearest),
 }
 
 impl<'r> PageBuilder<'r> {
@@ -60,6 +63,9 @@ impl<'r> PageBuilder<'r> {
         let held = reduction.and_then(|reduction| reduction.fold.as_ref()).map(|fold| match fold {
             Fold::Totals { same, totals } => Held::Totals(Totals::new(same, totals)),
             Fold::First { order, rows } => Held::First(First::new(order, *rows as usize)),
+            Fold::Nearest { field, query, rows } => {
+                Held::Nearest(Nearest::new(*field, query, *rows as usize))
+            }
         });
         let fields = reduction.map(Fields::new);
         PageBuilder { read, max_bytes, rows: Rows::default(), examined: (0, 0), fields, held }
@@ -72,6 +78,7 @@ impl<'r> PageBuilder<'r> {
             _ if self.fields.is_none() => self.examined,
             Some(Held::Totals(totals)) => self.size_with(totals.size()),
             Some(Held::First(first)) => self.size_with(first.size()),
+            Some(Held::Nearest(nearest)) => self.size_with(nearest.size()),
             None => self.size_with((0, 0)),
         };
         let mut bytes = self.max_bytes.saturating_sub(bytes);
@@ -105,7 +112,8 @@ impl<'r> PageBuilder<'r> {
             && fields.cut(row.value)
         {
             if let Some(held) = self.held.as_mut().filter(|_| verdict == Verdict::Passes)
-                && row.key.len() + row.value.len() <= FOLDED_ROW_BYTES_MAX
+                && (row.key.len() + row.value.len() <= FOLDED_ROW_BYTES_MAX
+                    || matches!(held, Held::Nearest(_)))
                 && fields.split(row.key)
                 && held.take(row, fields)
                 && !has_fault(plants::ROW_FOLDED_AND_SENT)
@@ -131,6 +139,7 @@ impl<'r> PageBuilder<'r> {
         let held = match self.held {
             Some(Held::Totals(totals)) => totals.into_rows(),
             Some(Held::First(first)) => first.into_rows(),
+            Some(Held::Nearest(nearest)) => nearest.into_rows(),
             None => return Page { rows: self.rows, resume },
         };
         let held =
@@ -152,6 +161,7 @@ impl Held<'_> {
         match self {
             Held::Totals(totals) => totals.take(row, fields),
             Held::First(first) => first.take(row, fields),
+            Held::Nearest(nearest) => nearest.take(row, fields),
         }
     }
 }

@@ -100,6 +100,8 @@ pub enum Suite {
     Streams,
     /// The scenario `migrations`.
     Migrations,
+    /// The scenario `vectors`.
+    Vectors,
     /// The scenario `keepers`.
     Keepers,
     /// The scenario `everything`.

@@ -13,4 +13,8 @@ crate::faults! {
         /// A row of an interleaved table is folded with its parents.
         CHILD_COUNTED "child-counted" "R13",
     }
+    Vectors {
+        /// A search trusts the code of a vector, although the code is rounded.
+        ERROR_IGNORED "error-ignored" "N9",
+    }
 }

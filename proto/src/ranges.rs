@@ -53,8 +53,8 @@ impl RangeRead {
 
     /// The level that a server needs for the terms.
     pub fn level(&self) -> u32 {
-        let is_newer = self.reduction.is_some() || self.filter.has_substrings();
-        if is_newer { reduction::LEVEL } else { TERMS_LEVEL }
+        let least = if self.filter.has_substrings() { reduction::LEVEL } else { TERMS_LEVEL };
+        self.reduction.as_deref().map_or(least, Reduction::level)
     }
 
     /// Asks for every row that passes the filter, because a folded page cannot be cut short.

@@ -1,5 +1,5 @@
-//! Reductions, with which a server sends less of a snapshot's rows: only some columns, totals, or
-//! the first rows in an order (R13).
+//! Reductions, with which a server sends less of a snapshot's rows: only some columns, totals,
+//! the first rows in an order (R13), or the nearest ones (N9).
 //!
 //! Like a [filter](crate::filter), a reduction needs no schema. A server folds a row only if it
 //! understands all that the fold uses. It sends any other row, and the client treats that as ever.
@@ -13,6 +13,7 @@
 
 use crate::codec::{self, CodecError};
 use crate::keys::{Key, Value};
+use crate::vectors::{self, Query};
 use serde::{Deserialize, Serialize};
 
 /// The level that a server needs to read a reduction, or a test for a substring.
@@ -21,6 +22,8 @@ pub const LEVEL: u32 = 6;
 pub const EXAMINED_BYTES_MAX: usize = 4 << 20;
 /// The most totals, and the most fields of an order.
 pub const FOLDED_MAX: usize = 64;
+/// The most rows that a fold of the nearest ones keeps for certain.
+pub const NEAREST_MAX: usize = 8_192;
 /// The most fields, and the most tables in a key.
 const FIELDS_MAX: usize = 4_096;
 /// The first byte of a [`Folded`] value. No stored row begins with it.
@@ -57,6 +60,15 @@ pub enum Fold {
     First {
         /// The fields, each with whether its order descends.
         order: Vec<(Field, bool)>,
+        /// The number of rows that the client keeps.
+        rows: u32,
+    },
+    /// A row is left out if `rows` others are certainly nearer. This needs [a newer level](vectors::LEVEL).
+    Nearest {
+        /// The field with the vector, or with its code.
+        field: Field,
+        /// What they are near to.
+        query: Query,
         /// The number of rows that the client keeps.
         rows: u32,
     },
@@ -106,6 +118,11 @@ impl Reduction {
         self.shape.iter().map(|(_, parts)| usize::from(*parts)).sum()
     }
 
+    /// The level that a server needs to read it.
+    pub fn level(&self) -> u32 {
+        if matches!(self.fold, Some(Fold::Nearest { .. })) { vectors::LEVEL } else { LEVEL }
+    }
+
     /// Whether a client may send this.
     pub fn is_valid(&self) -> bool {
         let fields = self.parts() + self.columns.len();
@@ -117,6 +134,9 @@ impl Reduction {
             }
             Fold::First { order, rows } => {
                 *rows > 0 && order.len() <= FOLDED_MAX && order.iter().all(|key| exists(&key.0))
+            }
+            Fold::Nearest { field, rows, .. } => {
+                (1..=NEAREST_MAX).contains(&(*rows as usize)) && exists(field)
             }
         };
         fields.max(self.shape.len()) <= FIELDS_MAX

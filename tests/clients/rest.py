@@ -44,6 +44,20 @@ def back_up(database, instance):
     assert call("GET", backup)[0] == 404
 
 
+def read_secure_context(session: str) -> None:
+    """One text has one plan, but each request has its own values."""
+    sql = "SELECT a, SECURE_CONTEXT('note') FROM t WHERE a = CAST(SECURE_CONTEXT('Key') AS INT64)"
+    for values, rows in [
+        ({"key": "1", "note": None}, [["1", None]]),
+        ({"key": "1", "Key": "2", "note": "b"}, [["2", "b"]]),
+        ({"note": "c"}, None),
+        ({"key": "1", "note": True}, None),
+    ]:
+        options = {"clientContext": {"secureContext": values}}
+        status, result = call("POST", f"{session}:executeSql", {"sql": sql, "requestOptions": options})
+        assert (status, result.get("rows")) == (200 if rows else 400, rows), result
+
+
 def main():
     database = sys.argv[1]
     instance = database.split("/databases/")[0]
@@ -66,6 +80,7 @@ def main():
     assert result["stats"]["queryPlan"]["planNodes"], result
     _, result = call("POST", f"{session}:executeSql", {"sql": "SELECT TIMESTAMP '2024-07-01'"})
     assert result["rows"] == [["2024-07-01T07:00:00Z"]], result
+    read_secure_context(session)
 
     option = "ALTER DATABASE utc SET OPTIONS (default_time_zone = 'UTC')"
     new = {"createStatement": "CREATE DATABASE utc", "extraStatements": [option]}

@@ -32,6 +32,10 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/lease/advisory.rs", "advisory locks"),
     ("tables/relational/src/sequence.rs", "the counters of sequences"),
     ("tables/relational/src/batch/record.rs", "the records of batches"),
+    (
+        "tables/relational/src/jobs/balance.rs",
+        "the leaves of vector indexes, and deletions of notes",
+    ),
     ("tables/relational/src/jobs/claim.rs", "the records of jobs"),
     ("tables/relational/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
     ("tables/relational/src/jobs/retire.rs", "the markers of dropped tables and indexes"),

@@ -2,7 +2,7 @@
 
 use crate::{
     append, databases, endure, help, indexes, overhead, peers, queries, read, search, statements,
-    streams, sustain, tpcc, transfer, write,
+    streams, sustain, tpcc, transfer, vectors, write,
 };
 use futures::future::LocalBoxFuture;
 use meridian_command::exit::Exit;
@@ -42,6 +42,9 @@ pub enum Command {
     /// Look for rare words in tables of several sizes, through a search index.
     #[command(after_help = help::SEARCH)]
     Search(search::Arguments),
+    /// Measure the recall and the time of vector searches, also beside pgvector (unstable).
+    #[command(after_help = help::VECTORS)]
+    Vectors(vectors::Arguments),
     /// Read and update a large table for a long time, and show throughput and latency over time.
     #[command(after_help = help::SUSTAIN)]
     Sustain(sustain::Arguments),
@@ -84,6 +87,7 @@ pub fn run(command: Command) -> LocalBoxFuture<'static, Result<(), Exit>> {
             Command::Statements(arguments) => statements::run(arguments).await,
             Command::Streams(arguments) => streams::run(arguments).await,
             Command::Search(arguments) => search::run(arguments).await,
+            Command::Vectors(arguments) => vectors::run(arguments).await,
             Command::Sustain(arguments) => sustain::run(arguments).await,
             Command::Tpcc(arguments) => tpcc::run(arguments).await,
             Command::Queries(arguments) => queries::run(arguments).await,

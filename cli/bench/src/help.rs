@@ -155,6 +155,14 @@ Examples:
   meridian bench search --data ./universe
   meridian bench search --connect db1:7100 --rows 10000";
 
+pub const VECTORS: &str = "\
+One client asks for the ten nearest rows by cosine: without an index, with `ivfflat` at the fewest probes
+that give a recall of 0.95, and with `hnsw` at its defaults. It then fills an empty indexed table, and
+replaces all its vectors. It replaces the table `bench_vectors`, and drops it at the end.
+
+Examples:
+  meridian bench vectors glosses.fvecs --postgres postgres://db1/app --postgres postgres://peer/app";
+
 pub const STATEMENTS: &str = "\
 The tables hold the posts, users and teams of a forum. Each client prepares a statement, and runs it
 for one random post after another, each time in its own transaction. One scan warms the caches.

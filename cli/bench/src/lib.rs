@@ -10,7 +10,7 @@
 //! | `statements`, `tpcc` | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
 //! | `sustain` | reads and updates of a large table over a long time |
 //! | `indexes`, `databases` | index builds, and the creation of databases |
-//! | `streams`, `search` | change streams, and search indexes |
+//! | `streams`, `search`, `vectors` | change streams, search indexes, and vector indexes |
 //! | `queries` | analytical queries over flights and the tables of TPC-H |
 //! | `peers` | etcd, and any server of the Cloud Spanner API, for comparison |
 //!
@@ -46,6 +46,7 @@ mod sustain;
 mod tally;
 mod tpcc;
 mod transfer;
+mod vectors;
 mod write;
 
 pub use command::{Command, run};

@@ -287,6 +287,10 @@ impl Trip<'_> {
     async fn compare_all(&self, copy: &Arc<Database>) -> Outcome {
         state::compare(&self.origin.schema, &state::schema(copy).await)?;
         self.compare_rows(copy, "").await?;
+        let verified = copy.verify_indexes(&|_, _| {}).await?;
+        if let Some(fault) = verified.iter().find_map(|(_, found)| found.told.first()) {
+            return Err(fault.clone().into());
+        }
         match self.commands.sample.next_key(copy).await? {
             key if self.origin.keys.contains(&key) => {
                 Err(format!("the counter gives {key} again").into())

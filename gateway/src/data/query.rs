@@ -204,8 +204,8 @@ impl Statement {
             let (_, estimates) = results::split_token(&request.resume_token);
             statement.parsed = Arc::new(statement.parsed.with_estimates(estimates));
         }
-        let tags = Tags::of(request.request_options.as_ref());
-        statement.parsed = tags.ranked(statement.parsed);
+        let tags = Tags::of_statements(request.request_options.as_ref())?;
+        statement.parsed = tags.equipped(statement.parsed);
         Ok(Statement {
             mode,
             change: Change::new(number, digest, call),
@@ -603,6 +603,7 @@ pub(super) async fn batch(
     if request.statements.is_empty() {
         return Err(failure::invalid("A batch needs at least one statement"));
     }
+    let tags = Tags::of_statements(request.request_options.as_ref())?;
     let statements = request.statements.iter();
     let digest = digest(statements.map(|one| (&one.sql[..], one.params.as_ref())));
     let repeated = Change::new(request.seqno, digest, call);
@@ -616,7 +617,6 @@ pub(super) async fn batch(
         Some(Answer::One(_) | Answer::Failed(_)) => return Err(other_call()),
         None => {}
     }
-    let tags = Tags::of(request.request_options.as_ref());
     let mut response = loop {
         match changes(&session, &mut guard, &request.statements, &tags, caller).await {
             Ok(response) => break response,
@@ -674,7 +674,7 @@ async fn changes(
             }
             let mut statement =
                 ready.pop_front().expect("the first statement is prepared or fails");
-            statement.parsed = tags.ranked(statement.parsed);
+            statement.parsed = tags.equipped(statement.parsed);
             let one = change(guard, &statement, tags, None, true).await?;
             results::whole(one.head.clone(), &mut one.pages()).await
         };

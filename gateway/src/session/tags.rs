@@ -1,20 +1,24 @@
 //! The tags that clients attach to requests and transactions. `SPANNER_SYS` shows them.
 
+use crate::convert::failure;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::RequestOptions;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::request_options::Priority;
+use prost_types::value::Kind;
 use sql::Transaction;
-use sql::internal::Parsed;
+use sql::internal::{Parsed, SecureContext};
 use std::sync::Arc;
+use tonic::Status;
 
 /// Maximum tag length in characters. Longer tags are truncated.
 const CHARACTERS_MAX: usize = 50;
 
-/// The tags and the priority of a request.
+/// The tags, the priority and the secure context of a request.
 #[derive(Debug, Default)]
 pub(crate) struct Tags {
     pub request: Option<String>,
     pub transaction: Option<String>,
     has_low_priority: bool,
+    secure_context: Option<Arc<SecureContext>>,
 }
 
 impl Tags {
@@ -27,11 +31,29 @@ impl Tags {
             request: tag(&options.request_tag),
             transaction: tag(&options.transaction_tag),
             has_low_priority: options.priority() == Priority::Low,
+            secure_context: None,
         })
     }
 
-    /// Gives a statement the priority of the request.
-    pub fn ranked(&self, parsed: Arc<Parsed>) -> Arc<Parsed> {
+    /// The same for a request with statements, which can read its secure context.
+    pub fn of_statements(options: Option<&RequestOptions>) -> Result<Tags, Status> {
+        let Some(context) = options.and_then(|options| options.client_context.as_ref()) else {
+            return Ok(Tags::of(options));
+        };
+        let values = context.secure_context.iter().map(|(name, value)| match &value.kind {
+            Some(Kind::StringValue(text)) => Ok((name.clone(), Some(text.clone()))),
+            Some(Kind::NullValue(_)) => Ok((name.clone(), None)),
+            _ => Err(failure::invalid("Secure parameters must be string or null values.")),
+        });
+        let secure_context = Some(Arc::new(values.collect::<Result<_, _>>()?));
+        Ok(Tags { secure_context, ..Tags::of(options) })
+    }
+
+    /// Gives a statement the priority and the secure context of the request.
+    pub fn equipped(&self, mut parsed: Arc<Parsed>) -> Arc<Parsed> {
+        if let Some(values) = &self.secure_context {
+            parsed = Arc::new(parsed.with_secure_context(values.clone()));
+        }
         if self.has_low_priority { Arc::new(parsed.with_low_priority()) } else { parsed }
     }
 

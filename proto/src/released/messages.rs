@@ -100,7 +100,7 @@ pub enum Term {
 impl Term {
     fn level(&self) -> u32 {
         match self {
-            Term::Reduction(_) => reduction::LEVEL,
+            Term::Reduction(reduction) => reduction.level(),
             Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
             Term::Detail(_) | Term::Release(_) | Term::Manner(Manner::Sparing) => locking::LEVEL,
             Term::Claim(claim) if claim.is_of_modes() => locking::LEVEL,

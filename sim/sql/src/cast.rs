@@ -146,6 +146,9 @@ impl<'p> Cast<'p> {
                 let _ = Box::pin(database().await?.leased_schema().tend_streams()).await;
                 Ok(())
             }
+            Work::Balance { rebuilds } => {
+                Box::pin(self.tend_vectors(&database().await?, rebuilds)).await
+            }
             Work::Toggle(part, front) => Box::pin(self.toggle(task, part, front)).await,
             Work::Backup { failing_write } => {
                 Box::pin(self.back_up(&database().await?, failing_write)).await

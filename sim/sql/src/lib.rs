@@ -11,7 +11,7 @@
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
 //! - `extras` draws the sizes and the `chores`. `pairs` counts the features and faults that overlap in time.
-//! - `drills` has five smaller scenarios, with their own tables and tasks.
+//! - `drills` has six smaller scenarios, with their own tables and tasks.
 //!
 //! `docs/internals/testing.md` lists the checkers.
 

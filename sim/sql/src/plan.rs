@@ -151,6 +151,10 @@ pub enum Work {
     },
     /// Gives the change stream its lanes, as a server's worker does.
     AddLanes,
+    /// A pass over the leaves of a vector index, or its rebuild.
+    Balance {
+        rebuilds: bool,
+    },
     Fault(#[serde(with = "stored::MishapName")] Mishap, u64),
     /// All servers are down for [`BLACKOUT`].
     Blackout,

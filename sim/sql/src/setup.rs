@@ -71,7 +71,16 @@ pub async fn move_keys(
 fn places(catalog: &Catalog, plan: &Plan) -> Result<Vec<Key>, Stop> {
     let mut places = Vec::new();
     for table in catalog.tables() {
-        let indexes = table.indexes().iter().map(|index| index.path());
+        let (vectors, others): (Vec<_>, Vec<_>) =
+            table.indexes().iter().partition(|of| of.is_vector());
+        for layout in vectors.iter().map(|index| index.path().layout()) {
+            // Between the kinds of its rows, and between its leaves.
+            let starts = (2..=5).flat_map(|section| [[section, 0], [section, 0x80]]);
+            places.extend(
+                starts.map(|start| Key::from(layout.encode_prefix(&[Value::Bytes(start.into())]))),
+            );
+        }
+        let indexes = others.into_iter().map(|index| index.path());
         let is_cut = plan.drill.is_some() || table.interleave().is_none();
         for path in indexes.chain(is_cut.then(|| table.path())) {
             if plan.drill.is_some() && plan.dialect == Dialect::GoogleSql {

@@ -128,3 +128,20 @@ fn the_checkers_catch_the_faults_of_migrations() {
         catch(fault.name(), Drill::Migrations, 200, &[checker]);
     }
 }
+
+#[test]
+fn the_checkers_catch_the_faults_of_vectors() {
+    let _turn = TURN.lock();
+    let faults = [
+        (tables::plants::LEAF_RECOMPUTED, "index_equals_table"),
+        (tables::plants::LEAF_UNLOCKED, "index_equals_table"),
+        (tables::plants::MOVE_UNLOCKED, "index_equals_table"),
+        (tables::plants::TOKEN_CHECKED_EARLY, "model"),
+        (proto::plants::ERROR_IGNORED, "model"),
+    ];
+    assert_eq!(sim::plants::of(Suite::Vectors).count(), faults.len());
+    for (fault, checker) in faults {
+        plant_fault(Some(fault));
+        catch(fault.name(), Drill::Vectors, 200, &[checker]);
+    }
+}

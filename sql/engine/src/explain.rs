@@ -1,7 +1,7 @@
 //! Describes a plan for `EXPLAIN` and for profiles: one step for each node, with its keys, groups
 //! and locks.
 
-use crate::plan::node::{Access, AccessPath, Code, Hashed, Node, Operator, Scan};
+use crate::plan::node::{Access, AccessPath, Code, Hashed, Nearest, Node, Operator, Scan};
 use crate::run::spans::range_of;
 use crate::run::stack::with_room;
 use crate::run::{Figures, Run};
@@ -47,8 +47,14 @@ impl Run {
 
     /// Like [`steps`](Self::steps), but shows the parameters at some positions by their `names`.
     pub fn steps_with_names(&self, shows_locks: bool, names: &BTreeMap<usize, &str>) -> Vec<Step> {
-        let mut printer =
-            Printer { run: self, shows_locks, names, steps: Vec::new(), seen: BTreeSet::new() };
+        let mut printer = Printer {
+            run: self,
+            shows_locks,
+            names,
+            steps: Vec::new(),
+            seen: BTreeSet::new(),
+            fetches: BTreeSet::new(),
+        };
         printer.node(&self.plan.root, 0);
         printer.steps
     }
@@ -62,6 +68,8 @@ struct Printer<'r> {
     steps: Vec<Step>,
     /// The subqueries that are shown already.
     seen: BTreeSet<usize>,
+    /// The scans whose keys a vector search supplies.
+    fetches: BTreeSet<usize>,
 }
 
 impl Printer<'_> {
@@ -79,6 +87,9 @@ impl Printer<'_> {
         let (name, mut fields) = self.operator(node);
         fields.extend(self.estimates(node));
         self.steps.push(Step { depth, name, fields, figures });
+        if let Operator::Nearest(nearest) = &node.operator {
+            self.leaves(nearest, figures, depth + 1);
+        }
         inputs.into_iter().for_each(|input| with_room(|| self.node(input, depth + 1)));
         for subplan in subplans {
             if self.seen.insert(subplan.node.id) {
@@ -101,6 +112,21 @@ impl Printer<'_> {
         }
     }
 
+    /// Shows the entries that a search reads as a scan of its index.
+    fn leaves(&mut self, nearest: &Nearest, search: Figures, depth: usize) {
+        let Operator::Scan(Scan { table, .. }) = &nearest.fetch.operator else { return };
+        self.fetches.insert(nearest.fetch.id);
+        let index = table.indexes()[nearest.index].name();
+        let fields = vec![
+            format!("table={}", table.name()),
+            format!("index={index}"),
+            "keys=nearest leaves".into(),
+        ];
+        let mut figures = Figures::default();
+        (figures.rows, figures.runs) = (search.entries, search.requests);
+        self.steps.push(Step { depth, name: "TabletScan", fields, figures });
+    }
+
     /// What a plan with samples expects of a node, and the age of a scan's sample.
     fn estimates(&self, node: &Node) -> Vec<String> {
         let samples = &self.run.plan.sampled_at;
@@ -121,6 +147,10 @@ impl Printer<'_> {
             list(slots.iter().map(|slot| self.name(input.columns[*slot])))
         };
         match &node.operator {
+            Operator::Scan(scan) if self.fetches.contains(&node.id) => (
+                "PointRead",
+                vec![format!("table={}", scan.table.name()), "key=candidates".to_owned()],
+            ),
             Operator::Scan(scan) => {
                 (if scan.is_point() { "PointRead" } else { "TabletScan" }, self.scan(scan))
             }
@@ -176,6 +206,7 @@ impl Printer<'_> {
                 ("Recursion", Vec::from_iter(rule.map(str::to_owned)))
             }
             Operator::Fallback { rows, .. } => ("Fallback", vec![format!("after={rows}")]),
+            Operator::Nearest(_) => ("VectorSearch", vec![]),
             Operator::Union(_) => ("Union", vec![]),
         }
     }

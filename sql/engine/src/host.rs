@@ -9,8 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tables::Result;
-use tables::catalog::Table;
+use tables::catalog::{Table, TableIndex};
 use tables::internal::RangeRead;
+use tables::vectors::{Candidates, Search};
 use tables::{Error, ErrorKind};
 
 /// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the
@@ -24,6 +25,17 @@ pub trait Host: Send + Sync {
 
     /// Locks a range without reading it.
     fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>>;
+
+    /// Returns the candidates of a vector index, or `None` if only a scan can answer.
+    fn search<'a>(
+        &'a self,
+        _table: &'a Table,
+        _index: &'a TableIndex,
+        _search: &'a Search,
+        _need: Need,
+    ) -> BoxFuture<'a, Result<Option<Candidates>>> {
+        no_tables()
+    }
 
     /// Whether reads take locks.
     fn is_locking(&self) -> bool;

@@ -8,6 +8,7 @@ use smol_str::SmolStr;
 use std::fmt;
 use std::sync::Arc;
 use tables::encoding::row::Cell;
+use tables::postgres::BaseType;
 use tables::postgres::Decimal;
 use tables::{Struct, Value};
 
@@ -41,6 +42,8 @@ pub enum Datum {
     Bytes(Arc<[u8]>),
     Decimal(Arc<Decimal>),
     Array(Arc<[Datum]>),
+    /// An array of FLOAT32 without NULL. A scan gives this form to a column that only distances read.
+    Floats(Arc<[f32]>),
     /// The values of the fields. Their names are in the [`Type`].
     Struct(Arc<[Datum]>),
 }
@@ -52,6 +55,11 @@ impl Datum {
     /// The TIMESTAMP that is a number of microseconds after the start of 1970.
     pub const fn from_micros(micros: i64) -> Datum {
         Datum::Timestamp(Timestamp::from_micros(micros))
+    }
+
+    /// An array of FLOAT32, in the form that every function reads.
+    pub fn of_floats(floats: &[f32]) -> Datum {
+        Datum::Array(floats.iter().copied().map(Datum::Float32).collect())
     }
 
     /// Whether the value is NULL.
@@ -80,6 +88,7 @@ impl Datum {
             + match self {
                 Datum::String(text) | Datum::Json(text) if text.is_heap_allocated() => text.len(),
                 Datum::Bytes(bytes) => bytes.len(),
+                Datum::Floats(floats) => size_of_val(&**floats),
                 Datum::Decimal(number) => size_of::<Decimal>() + number.size(),
                 Datum::Array(parts) | Datum::Struct(parts) => size_of_parts(parts),
                 _ => 0,
@@ -110,10 +119,15 @@ impl Datum {
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
                 let element = |element: &Datum| match element.to_value(of) {
-                    Value::Array(_) => Value::String(nested_text(element)),
+                    Value::Array(_) if of.base() != Some(BaseType::Vector) => {
+                        Value::String(nested_text(element))
+                    }
                     value => value,
                 };
                 Value::Array(elements.iter().map(element).collect())
+            }
+            Datum::Floats(floats) => {
+                Value::Array(floats.iter().copied().map(Value::Float32).collect())
             }
             Datum::Struct(values) => match of {
                 Type::Struct(fields) => {

@@ -185,6 +185,7 @@ fn content_bytes(of: &Datum) -> usize {
     match of {
         Datum::String(text) | Datum::Json(text) => text.len(),
         Datum::Bytes(bytes) => bytes.len(),
+        Datum::Floats(floats) => size_of_val(&**floats),
         Datum::Array(parts) | Datum::Struct(parts) => parts.iter().map(content_bytes).sum(),
         Datum::Bool(_) | Datum::Date(_) | Datum::Float32(_) => 4,
         Datum::Null

@@ -143,6 +143,10 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
         Datum::Json(text) => write_bytes(key, &document_key(text)),
         Datum::Bytes(bytes) => write_bytes(key, bytes),
         Datum::Uuid(bytes) => key.extend(bytes),
+        Datum::Floats(floats) => {
+            key.pop();
+            write_key(key, &Datum::of_floats(floats));
+        }
         Datum::Array(parts) | Datum::Struct(parts) => {
             for part in parts.iter() {
                 key.push(1);

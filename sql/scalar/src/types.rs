@@ -23,7 +23,7 @@ pub enum Type {
     Interval,
     Json,
     Uuid,
-    /// A type of PostgreSQL without a counterpart above. Only `char(n)` and enums keep their modifiers.
+    /// A type of PostgreSQL without a counterpart above. Only `char(n)`, `vector(n)` and enums keep their modifiers.
     Postgres(Declared),
     Array(Arc<Type>),
     Struct(Arc<[Field]>),
@@ -135,8 +135,8 @@ impl Type {
     }
 
     fn declared(declared: Declared, stored: tables::Type) -> Type {
-        let is_array = |stored| matches!(stored, tables::Type::Array(_));
-        let is_array = is_array(stored) && !is_array(declared.base.facts().stored);
+        let is_array =
+            matches!(stored, tables::Type::Array(_)) && stored != declared.base.facts().stored;
         if is_array { Type::from(declared).array() } else { declared.into() }
     }
 
@@ -236,7 +236,7 @@ impl From<Declared> for Type {
             | B::Timestamptz
             | B::Interval
             | B::Uuid => (&declared.base.facts().stored).into(),
-            B::Bpchar | B::Enum => Type::Postgres(declared),
+            B::Bpchar | B::Enum | B::Vector => Type::Postgres(declared),
             base => Type::Postgres(base.into()),
         }
     }

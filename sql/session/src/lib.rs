@@ -89,6 +89,7 @@ pub mod internal {
     pub use language::googlesql::strict;
     pub use language::postgres::texts::portable;
     pub use scalar::declarations::all as declarations;
+    pub use scalar::functions::requests::SecureContext;
     pub use tables::change::Change;
     pub use tables::internal::{Broken, DEFAULT_LEADER, Dump};
     pub use tables::postgres::default_name;

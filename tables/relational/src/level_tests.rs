@@ -37,7 +37,7 @@ const PAUSED: &str = include_str!("../../../tests/levels/7/head.txt");
 const HINDERED: &str = include_str!("../../../tests/levels/8/rows.txt");
 
 /// The files that define the stored types.
-const TYPES: [&str; 18] = [
+const TYPES: [&str; 19] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/graph.rs"),
@@ -56,6 +56,7 @@ const TYPES: [&str; 18] = [
     include_str!("value/enums.rs"),
     include_str!("catalog/clauses.rs"),
     include_str!("change/edit/mod.rs"),
+    include_str!("catalog/vectors.rs"),
 ];
 
 fn json(value: &impl Serialize) -> Vec<u8> {

@@ -17,6 +17,7 @@
 //! search        the stored form of tokens, and the terms of a search index
 //! catalog       the tables and objects at a timestamp
 //! read          access paths: the primary key or an index, and key ranges
+//! vectors       the rows of vector indexes, and their search
 //! verify        compares indexes with tables
 //! change        applies DDL to definitions
 //! capture       records the changes of a transaction for change streams
@@ -74,6 +75,8 @@ pub mod sequence;
 mod spool;
 mod streams;
 mod value;
+#[doc(hidden)]
+pub mod vectors;
 pub mod verify;
 pub mod write;
 
@@ -95,6 +98,7 @@ pub mod internal {
     pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
     pub use crate::catalog::stream::{function_of_stream, stream_of_function};
     pub use crate::catalog::uses::Uses;
+    pub use crate::catalog::vectors::{METRICS, Method, Vectors};
     pub use crate::catalog::{Function, Options, Parameter, Search, VectorIndex};
     pub use crate::change::plan::Plan;
     pub use crate::change::{Change, Clauses, Element, NewOptions, NewSearchIndex, Watched};
@@ -117,8 +121,8 @@ pub mod postgres {
     pub use crate::change::default_name;
     pub use crate::error::SqlState;
     pub use crate::value::{
-        BaseType, Decimal, Declared, EPOCH_MICROS, Enum, Inet, Jsonb, Modifier, NAME_BYTES_MAX,
-        RawJson, Rounding,
+        BaseType, DIMENSIONS_MAX, Decimal, Declared, EPOCH_MICROS, Enum, Inet, Jsonb, Modifier,
+        NAME_BYTES_MAX, RawJson, Rounding,
     };
 }
 

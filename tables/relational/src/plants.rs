@@ -70,6 +70,16 @@ proto::faults! {
         /// An index that a transaction creates lacks the rows of that transaction.
         OWN_ROWS_UNINDEXED "own-rows-unindexed" "G30",
     }
+    Vectors {
+        /// A writer looks for an old entry in the leaf that is nearest to the old vector.
+        LEAF_RECOMPUTED "leaf-recomputed" "N2",
+        /// A writer does not lock the leaf of a new entry.
+        LEAF_UNLOCKED "leaf-unlocked" "N3",
+        /// A search checks the token only when its process loads the leaves, before its locks.
+        TOKEN_CHECKED_EARLY "token-checked-early" "N4",
+        /// The job moves entries as a snapshot has shown them.
+        MOVE_UNLOCKED "move-unlocked" "N6",
+    }
     Everything {
         /// A process takes the same numbers of a sequence again.
         BLOCK_REUSED "block-reused" "C4",

@@ -1,9 +1,12 @@
 //! Compares an index with its table at one timestamp (W2).
 
+mod vectors;
+
 use crate::Result;
 use crate::catalog::{Table, TableIndex};
 use crate::read::pages;
 use crate::value::Row;
+use crate::vectors::Clustered;
 use futures::future::BoxFuture;
 use proto::Key;
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound};
@@ -82,6 +85,13 @@ fn compare<'a>(
     tell: &'a (dyn Fn(u64) + Sync),
 ) -> BoxFuture<'a, Result<Verified>> {
     Box::pin(async move {
+        if let Some(index) = Clustered::of(table, index) {
+            let verified = vectors::compare(snapshot, index, tell).await?;
+            if let Some(client) = writer.filter(|_| verified.differences > 0) {
+                vectors::rewrite(client, snapshot, index).await?;
+            }
+            return Ok(verified);
+        }
         let mut verified = Verified::default();
         let mut found = 0;
         let mut next = Some(table.range().start);

@@ -486,6 +486,32 @@ fn nanoseconds_tokens_and_the_objects_of_level_5_are_kept() {
 }
 
 #[test]
+fn a_vector_index_of_level_5_scans_until_it_is_rebuilt() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let data = unpack(5, "applications", folder.path());
+    let search = "SELECT body FROM ticks WHERE v IS NOT NULL
+        ORDER BY APPROX_COSINE_DISTANCE(v, [-1.0, 3.0]) LIMIT 1;";
+    let insert = "INSERT INTO ticks (t, body, v) VALUES ('2025-01-01', 'near', [-1, 3]);";
+    for (change, has_entries) in [(insert, false), ("ALTER VECTOR INDEX near REBUILD;", true)] {
+        let output = json(&data, &format!("{change} {search} EXPLAIN {search}")).ok();
+        assert!(output.starts_with("{\"body\":\"near\"}"), "{output}");
+        assert_eq!(output.contains("VectorSearch"), has_entries, "{output}");
+    }
+    run(meridian().args(["check", "indexes", "--data"]).arg(&data)).ok();
+}
+
+#[test]
+fn the_leaves_of_a_vector_index_are_kept() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let data = unpack(8, "vectors", folder.path());
+    let read =
+        "DELETE FROM spots WHERE id = 51; INSERT INTO spots (id, e) VALUES (0, [1, 2.5]); ANALYZE;
+        SELECT id FROM spots ORDER BY APPROX_EUCLIDEAN_DISTANCE(e, [1.1, 2.3]) LIMIT 2;";
+    assert_eq!(json(&data, read).ok(), "{\"id\":0}\n{\"id\":76}\n");
+    run(meridian().args(["check", "indexes", "--data"]).arg(&data)).ok();
+}
+
+#[test]
 fn backups_of_format_3_are_restored() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let backups = unpack(6, "backups", folder.path());

@@ -38,6 +38,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("statement-not-repeated", 7),
     ("client-too-narrow", 7),
     ("old-key-id-written", 11),
+    ("token-checked-early", 7),
 ];
 
 /// Returns a seed below `count` that shows a fault.

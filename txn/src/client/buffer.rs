@@ -28,6 +28,8 @@ pub(super) struct Buffered {
     /// The key's path, and the columns that differ from the stored row (X19). Without them, the
     /// commit locks the key exclusively.
     pub changed: Option<(u32, Columns)>,
+    /// Whether the key may have changed since the snapshot ([`ReadWrite::deriving`]).
+    pub is_derived: bool,
 }
 
 /// The memory of a write, without its key and value.
@@ -231,8 +233,8 @@ impl ReadWrite {
         path: u32,
         columns: Columns,
     ) {
-        let write =
-            Buffered { value, places, changed: Some((path, columns)), ..Buffered::default() };
+        let (changed, is_derived) = (Some((path, columns)), self.is_deriving);
+        let write = Buffered { value, places, changed, is_derived, ..Buffered::default() };
         self.shared.state.lock().buffer(key, write);
     }
 

@@ -5,6 +5,7 @@
 //! | through [`ReadWrite::viewing`] | of the snapshot | none | no |
 //! | the same, for update or share | of the snapshot | yes | yes |
 //! | of rows to change, and of each written key | newest | yes | yes |
+//! | through [`ReadWrite::deriving`], and of each key written through it | newest | yes | no |
 //! | any other, such as the check of a constraint | newest | yes | no |
 //!
 //! At READ COMMITTED, each statement has its own snapshot, and a changed key fails only the
@@ -113,10 +114,14 @@ fn claim_of(write: &Buffered) -> Claim {
     write.changed.map_or(Claim::EXCLUSIVE, |(path, columns)| Claim::writer(path, columns))
 }
 
-/// How a read relates to the snapshot; see the [module documentation](self).
-pub(super) enum View {
+/// How a read relates to the snapshot of its transaction.
+#[doc(hidden)]
+pub enum View {
+    /// It locks the newest rows.
     Newest,
+    /// It reads the snapshot.
     Snapshot(Snapshot),
+    /// It also locks the rows, which must not have changed since.
     Unchanged(Snapshot),
 }
 
@@ -241,8 +246,15 @@ impl ReadWrite {
     }
 
     /// Decides how a read in `mode` through this handle is served.
-    pub(super) fn view(&self, mode: LockMode) -> Result<View, Error> {
+    ///
+    /// # Errors
+    /// The attempt has ended, or `ClockUnavailable`.
+    #[doc(hidden)]
+    pub fn view(&self, mode: LockMode) -> Result<View, Error> {
         let mut state = self.open_state()?;
+        if self.is_deriving {
+            return Ok(View::Newest);
+        }
         if let Some(optimistic) = &mut state.optimistic {
             return self.optimistic_view(optimistic);
         }
@@ -415,8 +427,9 @@ impl ReadWrite {
     /// Without a snapshot, this only locks. The keys then cannot change after a later snapshot.
     pub(super) fn lock_unverified(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let verify = |(claim, keys): (Claim, Vec<Key>)| async move {
-                let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
+            let verify = |((claim, is_deriving), keys): ((Claim, bool), Vec<Key>)| async move {
+                let stored = ReadWrite { is_deriving, ..self.locking() };
+                let stored = stored.as_of(0).claiming(Need { claim, is_change: true });
                 stored.get_many(&keys, LockMode::Exclusive).await
             };
             try_join_all(self.unverified().into_iter().map(verify)).await?;
@@ -429,17 +442,18 @@ impl ReadWrite {
         })
     }
 
-    /// The written keys that may have changed since the snapshot, by the claim that they need.
-    fn unverified(&self) -> BTreeMap<Claim, Vec<Key>> {
+    /// The written keys that may have changed since the snapshot, by the claim that they need, and
+    /// by whether they are derived.
+    fn unverified(&self) -> BTreeMap<(Claim, bool), Vec<Key>> {
         let state = self.shared.state.lock();
         let isolated = state.isolated.iter();
-        let mut by_claim: BTreeMap<Claim, Vec<Key>> = BTreeMap::new();
+        let mut by_claim: BTreeMap<(Claim, bool), Vec<Key>> = BTreeMap::new();
         for key in isolated.flat_map(|isolated| &isolated.unverified) {
             // A key that gets the commit timestamp is new.
             if let Some(write) =
                 state.writes.get(key).filter(|write| !stamp::is_in_key(&write.places))
             {
-                by_claim.entry(claim_of(write)).or_default().push(key.clone());
+                by_claim.entry((claim_of(write), write.is_derived)).or_default().push(key.clone());
             }
         }
         by_claim

@@ -27,6 +27,7 @@ mod changed;
 mod commit;
 mod compare;
 mod confirm;
+mod derived;
 mod draws;
 mod early_locks;
 mod followers;
@@ -83,11 +84,11 @@ pub use token::SessionToken;
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 #[doc(hidden)]
+pub use {isolation::View, private::PrivateRows, trips::Trips};
+#[doc(hidden)]
 pub use {notes::TakenNotes, observed::Observed, observed::Observer};
 #[doc(hidden)]
 pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
-#[doc(hidden)]
-pub use {private::PrivateRows, trips::Trips};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};

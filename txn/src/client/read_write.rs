@@ -50,6 +50,8 @@ pub struct ReadWrite {
     /// The snapshot of the statement that made this handle. Its rows may be read after the next one.
     /// In an optimistic attempt, the snapshot against which this handle validates.
     pub(super) statement: Option<Snapshot>,
+    /// See [`deriving`](Self::deriving).
+    pub(super) is_deriving: bool,
     pub(super) may_wait: bool,
     /// Whether reads through this handle wait for others that may share their request.
     pub(super) gathers: bool,
@@ -204,6 +206,7 @@ impl ReadWrite {
             need: None,
             is_viewing: false,
             statement: None,
+            is_deriving: false,
             may_wait: true,
             gathers: true,
             aim: Default::default(),

@@ -67,12 +67,31 @@ impl Sample {
             format!("CREATE INDEX {index} ON {table} ({label} DESC)"),
             format!("CREATE VIEW {view} AS SELECT {label} FROM {table} WHERE {label} <> {text}"),
         ]);
+        if sample.random.percent(50) {
+            sample.add_vectors();
+        }
         if dialect == Dialect::Postgres {
             sample.add_postgres_objects();
         } else {
             sample.add_graph();
         }
         sample
+    }
+
+    /// Gives the first table a column of vectors, with an index.
+    fn add_vectors(&mut self) {
+        let kind = self.either(values::VECTORS[0], values::VECTORS[1]);
+        let table = self.quoted(&self.tables[0].name);
+        let index = self.either(
+            format!(
+                "VECTOR INDEX near ON {table} (place) WHERE place IS NOT NULL \
+                 OPTIONS (distance_type = 'COSINE')"
+            ),
+            format!("INDEX near ON {table} USING hnsw (place vector_ip_ops) WITH (m = 8)"),
+        );
+        self.statements.push(format!("ALTER TABLE {table} ADD COLUMN place {}", kind.0));
+        self.statements.push(format!("CREATE {index}"));
+        self.tables[0].columns.push(("place".to_owned(), kind));
     }
 
     /// Adds a property graph in which each child is a loop at its parent.
@@ -247,8 +266,12 @@ impl Sample {
                 let stored = catalog.table(&table.name)?;
                 let mut row = vec![key.clone()];
                 for (name, (_, texts)) in &table.columns[1..] {
-                    let of = stored.columns()[stored.column(name)?].data_type;
-                    row.push(values::value(&mut self.random, self.dialect, of, texts)?);
+                    let (column, random) =
+                        (&stored.columns()[stored.column(name)?], &mut self.random);
+                    row.push(match column.dimensions() {
+                        Some(_) => values::vector(random, self.dialect, texts)?,
+                        None => values::value(random, self.dialect, column.data_type, texts)?,
+                    });
                 }
                 mutations.push(table.mutation(row));
             }

@@ -47,11 +47,13 @@ pub async fn schema(database: &Database) -> Vec<String> {
                 (of.on_delete, definition.conduct(of), definition.unproven.contains(&of.id))
             )
         }));
-        lines.extend(
-            definition.indexes.iter().filter(|of| !of.is_managed).map(|of| {
-                format!("{own}: index {} {:?}", of.name, (&of.key, definition.shape(of)))
-            }),
-        );
+        lines.extend(definition.indexes.iter().filter(|of| !of.is_managed).map(|of| {
+            format!(
+                "{own}: index {} {:?}",
+                of.name,
+                (&of.key, definition.shape(of), &of.vectors, &of.options)
+            )
+        }));
         lines.push(format!(
             "{own}: {:?}",
             (&definition.comments, definition.materialized.map(|view| view.is_populated))

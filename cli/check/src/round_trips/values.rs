@@ -41,6 +41,11 @@ const EXACT_DOCUMENTS: &[&str] = &[
     r#"{"price": 1.10}"#, "123456789012345678901234567890", r#"{"k":1,  "b": 0, "k": 2}"#, " [1,\r\n2] ",
 ];
 
+/// The types with a fixed number of floats, in GoogleSQL and in PostgreSQL's dialect.
+pub const VECTORS: [Kind; 2] =
+    [("ARRAY<FLOAT32>(vector_length=>2)", FINITE_FLOATS), ("vector(2)", FINITE_FLOATS)];
+const FINITE_FLOATS: &[&str] = &["-0", "0.1", "16777216", "1e-45", "3.4028235e38"];
+
 /// An enum, with its labels.
 pub const MOODS: Kind = ("\"Mood\"", &["so so", "it's", "NULL", "", "{é,\"}"]);
 
@@ -79,6 +84,15 @@ pub fn kinds(dialect: Dialect) -> &'static [Kind] {
 
 pub fn text(random: &mut Random) -> String {
     (0..random.below(5)).map(|_| *random.pick(PIECES)).collect()
+}
+
+/// Draws a value of a kind of [`VECTORS`], or NULL.
+pub fn vector(random: &mut Random, dialect: Dialect, texts: &[&str]) -> sql::Result<Value> {
+    if random.percent(12) {
+        return Ok(Value::Null);
+    }
+    let floats = (0..2).map(|_| dialect.read(random.pick::<&str>(texts), &Type::Float32));
+    floats.collect::<sql::Result<_>>().map(Value::Array)
 }
 
 /// Draws a value of a stored type, or NULL.

@@ -110,6 +110,9 @@ pub enum Command {
     /// Run READ COMMITTED, advisory locks and DDL in transactions under the same faults; no update
     /// may be lost, and no migration half done (unstable).
     Migrations(Arguments),
+    /// Search and change a vector index under the same faults, while its leaves split; it must stay
+    /// whole, and a search of all leaves must be exact (unstable).
+    Vectors(Arguments),
     /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
     /// a lost majority; no acknowledged commit may be lost.
     Sickness(Arguments),
@@ -222,6 +225,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Columns(arguments) => (vec![AnyScenario::Drill(Drill::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
         Command::Migrations(arguments) => (vec![AnyScenario::Drill(Drill::Migrations)], arguments),
+        Command::Vectors(arguments) => (vec![AnyScenario::Drill(Drill::Vectors)], arguments),
         Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
         Command::Keepers(arguments) => (vec![AnyScenario::Keepers], arguments),
         Command::Size(arguments) => (vec![AnyScenario::Size], arguments),

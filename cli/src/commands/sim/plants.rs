@@ -69,6 +69,7 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
         Suite::Schema => ("schema", "index_equals_table", Some(SEEDS)),
         Suite::Columns => ("columns", "any", Some(SEEDS)),
         Suite::Migrations => ("migrations", "any", Some(SEEDS)),
+        Suite::Vectors => ("vectors", "any", Some(SEEDS)),
         Suite::Keepers => ("keepers", "cluster_time", Some(SEEDS)),
         Suite::Streams => ("streams", "any", Some(SEEDS)),
         Suite::Sickness => ("sickness", "any", Some(SEEDS)),

@@ -58,6 +58,9 @@ impl Plan {
             plan.add_deaths(rng);
             plan.add_neighbours(rng, ROUND_TRIP * 20);
         }
+        if drill == Drill::Vectors {
+            plan.add_balancing(rng);
+        }
         plan.tasks.sort_by_key(|task| task.at);
         plan
     }
@@ -65,7 +68,7 @@ impl Plan {
     /// Narrow locks matter only while transactions overlap, so all writers begin a round together.
     fn add_exercises(&mut self, rng: &mut SmallRng, drill: Drill, rounds: u32) {
         let (writers, spreads_ms) = match drill {
-            Drill::Sql | Drill::Migrations => (2..=4, [2, 10, 50]),
+            Drill::Sql | Drill::Migrations | Drill::Vectors => (2..=4, [2, 10, 50]),
             Drill::Streams => (1..=3, [2, 10, 50]),
             Drill::Columns | Drill::Upserts => (4..=6, [1, 3, 10]),
         };
@@ -120,6 +123,25 @@ impl Plan {
                 work: Work::Request(request),
                 death: None,
             });
+        }
+    }
+
+    /// Two processes run the job beside the writers, and one may rebuild the index.
+    fn add_balancing(&mut self, rng: &mut SmallRng) {
+        self.sizes.portion_keys = self.sizes.portion_keys.min(16);
+        let starts = Vec::from_iter(self.tasks.iter().map(|task| task.at));
+        for at in starts.iter().step_by(3) {
+            let actor = pick(rng, &[Actor::Archivist, Actor::Archivist, Actor::Follower]);
+            self.tasks.push(Task {
+                actor,
+                at: *at,
+                work: Work::Balance { rebuilds: false },
+                death: None,
+            });
+        }
+        if rng.random_bool(0.25) {
+            let (at, work) = (pick(rng, &starts), Work::Balance { rebuilds: true });
+            self.tasks.push(Task { actor: Actor::Follower, at, work, death: None });
         }
     }
 

@@ -1,9 +1,9 @@
-//! The drills: `meridian sim sql`, `columns`, `streams`, `upserts` and `migrations`.
+//! The drills: `meridian sim sql`, `columns`, `streams`, `upserts`, `migrations` and `vectors`.
 //!
 //! A drill has its own small tables and a fixed list of statements, so that its transactions meet in
 //! one feature. Its plans have the servers and actors of `everything`, and some of its faults.
 //!
-//! - [`statements`], [`columns`], [`streams`] and [`upserts`] have the tables and statements.
+//! - [`statements`], [`columns`], [`streams`], [`upserts`] and [`vectors`] have the tables and statements.
 //! - [`draw`] makes a plan, and [`exercise`] runs its transactions and snapshots.
 //! - [`model`] runs the same statements in the order of the timestamps, and must give the same answers.
 //! - [`replica`] rebuilds the tables of `streams` from their change stream.
@@ -20,6 +20,7 @@ mod serials;
 mod statements;
 mod streams;
 mod upserts;
+mod vectors;
 
 pub use exercise::Exercise;
 pub use migrations::{Request, SCHEMA as MIGRATIONS};
@@ -48,6 +49,8 @@ pub enum Drill {
     Upserts,
     /// READ COMMITTED, advisory locks and DDL in transactions, through the port (G22 to G31).
     Migrations,
+    /// Searches and changes of a vector index, while jobs split its leaves (N1 to N9).
+    Vectors,
 }
 
 /// What the actors of a drill have recorded.
@@ -70,8 +73,14 @@ pub struct Journal {
 
 impl Drill {
     /// All drills.
-    pub const ALL: [Drill; 5] =
-        [Drill::Sql, Drill::Columns, Drill::Streams, Drill::Upserts, Drill::Migrations];
+    pub const ALL: [Drill; 6] = [
+        Drill::Sql,
+        Drill::Columns,
+        Drill::Streams,
+        Drill::Upserts,
+        Drill::Migrations,
+        Drill::Vectors,
+    ];
 
     /// The name of its scenario on the command line.
     pub fn name(self) -> &'static str {
@@ -81,6 +90,7 @@ impl Drill {
             Drill::Streams => "streams",
             Drill::Upserts => "upserts",
             Drill::Migrations => "migrations",
+            Drill::Vectors => "vectors",
         }
     }
 
@@ -91,6 +101,7 @@ impl Drill {
             Drill::Columns => columns::SCHEMA,
             Drill::Streams => streams::SCHEMA,
             Drill::Upserts => upserts::SCHEMA,
+            Drill::Vectors => vectors::SCHEMA,
             Drill::Migrations => migrations::SCHEMA,
         };
         let database = &match self {
@@ -114,6 +125,7 @@ impl Drill {
             Drill::Columns => columns::QUERIES,
             Drill::Streams => streams::QUERIES,
             Drill::Upserts => upserts::QUERIES,
+            Drill::Vectors => vectors::QUERIES,
             Drill::Migrations => &[],
         }
     }
@@ -125,6 +137,7 @@ impl Drill {
             Drill::Columns => columns::CHANGES,
             Drill::Streams => streams::CHANGES,
             Drill::Upserts => upserts::CHANGES,
+            Drill::Vectors => vectors::CHANGES,
             Drill::Migrations => &[],
         }
     }
@@ -142,6 +155,9 @@ impl Cast<'_> {
             return self.audit_migrations().await;
         }
         self.exercise(&self.database, &Exercise::of_all_queries(drill, self.plan.seed)).await?;
+        if drill == Drill::Vectors {
+            return self.audit_vectors(&self.database).await;
+        }
         self.audit_replica().await
     }
 }

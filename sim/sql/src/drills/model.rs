@@ -4,6 +4,7 @@ use super::columns::Forum;
 use super::statements::{Arguments, REFUSED, Rows, Statement, TOTAL};
 use super::streams::Shelf;
 use super::upserts::Club;
+use super::vectors::Field;
 use sim::history::Violation;
 use std::collections::BTreeMap;
 use truetime::Timestamp;
@@ -24,6 +25,7 @@ pub struct Model {
     pub forum: Forum,
     pub club: Club,
     pub shelf: Shelf,
+    pub field: Field,
 }
 
 #[derive(Clone, Copy)]
@@ -58,6 +60,7 @@ impl Model {
             forum: Forum::opening(),
             club: Club::default(),
             shelf: Shelf::opening(),
+            field: Field::default(),
         }
     }
 

@@ -193,8 +193,11 @@ fn seen(selection: &Selection, claim: Option<Claim>, found: &Found) -> Vec<Seen>
         }
         (_, Found::Page(page)) => {
             let covered = match selection {
-                // A filtered page says nothing about the keys that it lacks (R9).
-                Selection::Ranges(read) if !read.filter.is_empty() => {
+                // A filtered or folded page says nothing about the keys that it lacks (R9, R13).
+                Selection::Ranges(read)
+                    if !read.filter.is_empty()
+                        || read.reduction.as_ref().is_some_and(|of| of.fold.is_some()) =>
+                {
                     let keys = page.rows.iter().map(|row| Key::copy_from_slice(row.key));
                     let keys = keys.map(|start| KeyRange { end: key_after(&start), start });
                     let mut keys: Vec<KeyRange> = keys.collect();

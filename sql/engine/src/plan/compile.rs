@@ -2,11 +2,13 @@
 
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
+use super::nearest::unwidened;
 use super::node::{Call, Check, Code, ColumnTest, Subplan, SubplanResult};
 use super::order::one;
 use super::{Planner, Rule};
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, Subquery, SubqueryKind};
 use proto::filter::{TESTS_MAX, Test};
+use scalar::functions::arrays::vectors::{Distance, IS_INDEXABLE};
 use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
 use scalar::{Type, Volatility};
@@ -117,6 +119,10 @@ impl Planner {
             Some(Type::String | Type::Bytes) => {
                 Some(Check::Any(Test::Contains(proto::Value::new())))
             }
+            Some(Type::Array(_)) => Some(Check::Vector),
+            _ if matches!(condition.expr.kind, ExprKind::Call(function, _) if *function == IS_INDEXABLE) => {
+                Some(Check::Vector)
+            }
             _ => None,
         })
     }
@@ -159,7 +165,11 @@ impl Planner {
             }
             _ => true,
         };
-        let operands = expr.operands().iter().map(|operand| self.translate(operand, slots));
+        let is_distance =
+            matches!(expr.kind, ExprKind::Call(function, _) if Distance::of(function).is_some());
+        let operands =
+            expr.operands().iter().map(|of| if is_distance { unwidened(of) } else { of });
+        let operands = operands.map(|operand| self.translate(operand, slots));
         let operands = operands.collect::<Result<Vec<_>>>()?;
         is_constant &= operands.iter().all(|(_, is_constant_operand)| *is_constant_operand);
         let is_last_constant =

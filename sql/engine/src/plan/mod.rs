@@ -18,6 +18,7 @@
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
 //! | `window`, `ranks` | plan window functions | O3, O16 |
 //! | `fallback` | gives a plan that a limit should end a second one | K7 |
+//! | `nearest` | serves `ORDER BY distance LIMIT k` from a vector index | N8 |
 //! | `estimate` | gives each plan a cost | O19, K6 |
 //! | `choice` | takes the cheapest plan, or the one that the checker forces | O1 |
 //! | `selectivity` | estimates the rows that conditions keep | K5 |
@@ -36,6 +37,7 @@ mod fallback;
 mod join;
 mod membership;
 mod method;
+mod nearest;
 pub(crate) mod node;
 mod order;
 mod prune;
@@ -228,7 +230,7 @@ impl Plan {
 
 /// The state of planning one statement. Each file of this module adds its steps.
 struct Planner {
-    needed: BTreeSet<Col>,
+    needed: prune::Needs,
     known: Knowledge,
     /// The tables that have been planned, by their ids.
     tables: BTreeMap<u32, Arc<Table>>,
@@ -253,6 +255,8 @@ struct Planner {
     steps: usize,
     /// Whether the relation runs for each row of another one, whatever that costs.
     is_repeated: bool,
+    /// A column of the scan whose keys a vector search will supply, while that is planned.
+    fetched: Option<Col>,
     /// The rows of the last round, while the step of a recursion is planned.
     previous_round: Option<Col>,
     is_volatile: bool,
@@ -270,7 +274,7 @@ impl Planner {
             statistics = Statistics { has_locks: statistics.has_locks, ..Statistics::default() };
         }
         Planner {
-            needed: prune::needed(tree),
+            needed: prune::Needs::of(tree),
             known: Knowledge::new(statistics, tree.zone.clone()),
             tables: BTreeMap::new(),
             has_choice: false,
@@ -285,6 +289,7 @@ impl Planner {
             cells: 0,
             steps: 0,
             is_repeated: false,
+            fetched: None,
             previous_round: None,
             is_volatile: false,
             has_costly_call: false,

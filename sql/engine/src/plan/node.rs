@@ -100,9 +100,26 @@ pub(crate) enum Operator {
         plans: [(Arc<Node>, Vec<usize>); 2],
         rows: usize,
     },
+    Nearest(Box<Nearest>),
     /// Each input with the slots that it contributes.
     Union(Vec<(Arc<Node>, Vec<usize>)>),
     Recursion(Recursion<Arc<Node>>),
+}
+
+/// Searches a vector index for the first rows by a distance (N8).
+#[derive(Debug)]
+pub(crate) struct Nearest {
+    /// The plan for the rows of the candidates, and the exact one. Each has its limit, and comes
+    /// with the slots that it contributes.
+    pub plans: [(Arc<Node>, Vec<usize>); 2],
+    /// The scan of the first plan.
+    pub fetch: Arc<Node>,
+    /// The position of the index in its table.
+    pub index: usize,
+    /// The vector to search for, and perhaps the options of `APPROX_…`.
+    pub arguments: Vec<Code>,
+    /// Whether the first plan may drop indexed rows.
+    pub has_filter: bool,
 }
 
 /// Reads a table.
@@ -114,6 +131,8 @@ pub(crate) struct Scan {
     pub columns: Vec<ScanColumn>,
     /// The id and the slot of each column, in the order of a stored row.
     pub by_id: Vec<(u32, usize)>,
+    /// The slots that may get [`Datum::Floats`].
+    pub packed: Vec<usize>,
     pub lock: LockMode,
     /// Whether the query has `FOR SHARE`.
     pub is_for_share: bool,
@@ -149,6 +168,8 @@ pub(crate) enum Check {
     Like(Code),
     /// The column is not NULL, so any value passes this test.
     Any(Test),
+    /// Every vector that a server can measure passes. This has no test.
+    Vector,
 }
 
 /// The *span template* of one path: expressions that become keys when the scan starts (O7).
@@ -356,6 +377,7 @@ impl Node {
                 recursion.inputs.iter().map(|(input, _)| &**input).collect()
             }
             Operator::Fallback { plans, .. } => plans.iter().map(|(plan, _)| &**plan).collect(),
+            Operator::Nearest(nearest) => nearest.plans.iter().map(|(plan, _)| &**plan).collect(),
             Operator::Union(inputs) => inputs.iter().map(|(input, _)| &**input).collect(),
         }
     }
@@ -376,6 +398,7 @@ impl Node {
                 grouping.calls.iter().flat_map(|call| &call.arguments).collect()
             }
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
+            Operator::Nearest(nearest) => nearest.arguments.iter().collect(),
             Operator::System { key, .. } => key.iter().map(|(_, value)| value).collect(),
             Operator::Given
             | Operator::File { .. }

@@ -59,6 +59,11 @@ impl Planner {
             let rows = self.first_rows_of_each(columns, inputs, keys, limit)?;
             return self.limit(rows, goal, [offset, limit]);
         }
+        if conditions.is_empty()
+            && let Some(nearest) = self.nearest(input, goal, [offset, limit])?
+        {
+            return Ok(nearest);
+        }
         goal.has_fallback = self.may_fall_back(input, &conditions, rows);
         let ordered = self.plan(input, conditions.clone(), goal)?;
         if goal.has_fallback {

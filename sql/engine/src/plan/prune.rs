@@ -1,18 +1,50 @@
 //! Finds the columns that a statement needs. The others are neither decoded nor computed (O2).
 
+use super::nearest::unwidened;
 use crate::tree::{Col, Expr, ExprKind, Rel, SubqueryKind, Tree};
 use scalar::Request;
+use scalar::functions::arrays::vectors::Distance;
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
+
+/// The columns that a statement uses.
+#[derive(Default)]
+pub(super) struct Needs {
+    pub all: BTreeSet<Col>,
+    /// Those that it does not only measure, or test for NULL. The others may be packed floats.
+    pub whole: BTreeSet<Col>,
+}
+
+impl Needs {
+    pub fn of(tree: &Tree) -> Needs {
+        let mut needed = Needs::default();
+        needed.extend(tree.outputs.iter().map(|(column, _)| *column));
+        of_rel(&tree.rel, &mut needed);
+        needed
+    }
+
+    pub fn contains(&self, column: &Col) -> bool {
+        self.all.contains(column)
+    }
+
+    /// Returns whether the column is new.
+    pub fn insert(&mut self, column: Col) -> bool {
+        self.whole.insert(column);
+        self.all.insert(column)
+    }
+
+    fn extend(&mut self, columns: impl IntoIterator<Item = impl Borrow<Col>>) {
+        columns.into_iter().for_each(|column| _ = self.insert(*column.borrow()));
+    }
+}
 
 /// The columns on which the result of a statement depends.
 pub fn needed(tree: &Tree) -> BTreeSet<Col> {
-    let mut needed = tree.outputs.iter().map(|(column, _)| *column).collect();
-    of_rel(&tree.rel, &mut needed);
-    needed
+    Needs::of(tree).all
 }
 
 /// Visits every use of a column before the node that produces it.
-fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
+fn of_rel(rel: &Rel, needed: &mut Needs) {
     match rel {
         Rel::Map { columns, .. } => of_columns(columns, Expr::has_effect, needed),
         Rel::Aggregate { keys, calls, .. } => {
@@ -51,7 +83,7 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
 }
 
 /// `stays` says whether a column is computed even if nothing uses it.
-fn of_columns(columns: &[(Col, Expr)], stays: fn(&Expr) -> bool, needed: &mut BTreeSet<Col>) {
+fn of_columns(columns: &[(Col, Expr)], stays: fn(&Expr) -> bool, needed: &mut Needs) {
     for (column, expr) in columns {
         if needed.contains(column) || stays(expr) {
             needed.insert(*column);
@@ -62,7 +94,7 @@ fn of_columns(columns: &[(Col, Expr)], stays: fn(&Expr) -> bool, needed: &mut BT
 
 /// An unused item of a subquery draws no number: `EXISTS` ignores its select list, and
 /// `SET (a, b) = (SELECT …)` has a copy of the query for each column.
-fn of_subquery(rel: &Rel, needed: &mut BTreeSet<Col>) {
+fn of_subquery(rel: &Rel, needed: &mut Needs) {
     let Rel::Map { input, columns } = rel else { return of_rel(rel, needed) };
     of_columns(columns, |expr| expr.has_effect() && !expr.any(&draws_number), needed);
     of_rel(input, needed);
@@ -72,7 +104,7 @@ fn draws_number(expr: &Expr) -> bool {
     matches!(&expr.kind, ExprKind::Call(function, _) if function.request == Some(Request::NextValue))
 }
 
-fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
+fn of_expr(expr: &Expr, needed: &mut Needs) {
     match &expr.kind {
         ExprKind::Column(column) => _ = needed.insert(*column),
         ExprKind::Subquery(subquery) => {
@@ -86,6 +118,18 @@ fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
                 of_subquery(&subquery.rel, needed);
             }
         }
-        _ => expr.operands().iter().for_each(|operand| of_expr(operand, needed)),
+        _ => {
+            let vectors = match &expr.kind {
+                ExprKind::Call(function, _) if Distance::of(function).is_some() => 2,
+                ExprKind::IsNull(operand) => usize::from(operand.as_column().is_some()),
+                _ => 0,
+            };
+            for (position, operand) in expr.operands().iter().enumerate() {
+                match unwidened(operand).as_column().filter(|_| position < vectors) {
+                    Some(column) => _ = needed.all.insert(column),
+                    None => of_expr(operand, needed),
+                }
+            }
+        }
     }
 }

@@ -74,6 +74,17 @@ impl<'s> Decoder<'s> {
                 continue;
             }
             let Some(id) = cells.read_id_from(*next)? else { break };
+            if !self.scan.packed.is_empty()
+                && let [(own, slot), later @ ..] =
+                    &expected[expected.partition_point(|(own, _)| *own < id)..]
+                && *own == id
+                && self.scan.packed.contains(slot)
+                && later.first().is_none_or(|(other, _)| other != own)
+                && let Some(floats) = cells.read_floats()
+            {
+                (row[*slot], expected) = (Datum::Floats(floats.collect()), later);
+                continue;
+            }
             let mut start = cells.clone();
             let cell = cells.read_value()?;
             while let [(expected_id, slot), later @ ..] = expected

@@ -19,11 +19,15 @@ type Made = (Test, bool);
 impl Run {
     /// Returns the filter, and the slots of the tests that it lacks or that are not exact. A
     /// measured run has no filter, because servers do not count the rows that they leave out.
-    pub(super) async fn filter_of(&self, scan: &Scan) -> Result<(Filter, Vec<usize>)> {
+    pub(super) async fn filter_of(
+        &self,
+        scan: &Scan,
+        is_stored: impl Fn(u32) -> bool,
+    ) -> Result<(Filter, Vec<usize>)> {
         let (mut tests, mut inexact) = (Vec::new(), Vec::new());
         for ColumnTest { id, slot, check } in &scan.tests {
             let made = match check {
-                _ if self.host.is_locking() || self.inputs.is_measured => None,
+                _ if self.host.is_locking() || self.inputs.is_measured || !is_stored(*id) => None,
                 Check::Compare(comparison, value) => {
                     test(*comparison, &self.constant(value, &[]).await?)
                 }
@@ -32,6 +36,7 @@ impl Run {
                 }
                 Check::Like(pattern) => substring(&self.constant(pattern, &[]).await?),
                 Check::Any(test) => Some((test.clone(), true)),
+                Check::Vector => None,
             };
             inexact.extend(made.as_ref().is_none_or(|(_, is_exact)| !is_exact).then_some(*slot));
             tests.extend(made.map(|(test, _)| (*id, test)));

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Aggregate ◀─ Map ◀─ Filter ◀─ Scan ◀─ one row for all that agree in what these steps read
-//!   Limit ◀─ Sort ◀─ Map ◀─ Filter ◀─ Scan ◀─ the first rows of each page
+//!   Limit ◀─ Sort ◀─ Map ◀─ Filter ◀─ Scan ◀─ the first or the nearest rows of each page
 //! ```
 //! The steps still run, on the first row of each group. So servers need no functions. The rows of a
 //! group may differ only in the argument of a total, and in columns that an exact test has checked.
@@ -14,13 +14,18 @@ use super::scan::{Cursor, Source};
 use super::state::SUMS;
 use super::{Outer, Run, Start};
 use crate::plan::Rule;
-use crate::plan::node::{AccessPath, Accumulation, Code, Grouping, Node, Operator, Scan, Sort};
-use crate::tree::ScanColumn;
+use crate::plan::node::{
+    AccessPath, Accumulation, Check, Code, ColumnTest, Grouping, Node, Operator, Scan, Sort,
+};
+use crate::tree::{ScanColumn, SortKey};
 use async_stream::try_stream;
 use futures::stream::BoxStream;
 use proto::reduction::{self, FOLDED_MAX, Field, Fold, Folded, Reduction, Total};
+use proto::vectors::{Metric, Query};
 use scalar::Datum;
 use scalar::aggregates::{COUNT, MAX, MIN};
+use scalar::functions::arrays::vectors::{Distance, numbers};
+use scalar::postgres::order::KEY;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{Path, has_tail};
@@ -36,6 +41,11 @@ pub(super) enum Folding {
     },
     First {
         order: Vec<(usize, bool)>,
+        rows: u32,
+    },
+    Nearest {
+        slot: usize,
+        query: Query,
         rows: u32,
     },
 }
@@ -117,10 +127,44 @@ impl<'r> Chain<'r> {
         (totals.len() <= FOLDED_MAX).then_some(Folding::Totals { same, totals })
     }
 
-    fn first(&self, sort: &Sort, rows: usize) -> Option<Folding> {
+    /// Whether every row that passes the tests reaches the top.
+    fn keeps_all(&self) -> bool {
         let (untested, steps) = self.untested();
-        let keeps_all =
-            untested.is_empty() && steps.iter().all(|step| matches!(step, Operator::Map { .. }));
+        untested.is_empty() && steps.iter().all(|step| matches!(step, Operator::Map { .. }))
+    }
+
+    /// The metric, the slot and the other vector, if a key puts the nearest rows first.
+    fn distance(&self, (slot, key): &(usize, SortKey)) -> Option<(Metric, usize, &'r Code)> {
+        let maps = self.steps.iter().filter_map(|step| match step {
+            Operator::Map { values, .. } => Some(values),
+            _ => None,
+        });
+        let width = self.scan.columns.len();
+        let computed = |slot: usize| maps.clone().flatten().nth(slot.checked_sub(width)?);
+        let mut value = computed(*slot)?;
+        let call = loop {
+            value = match value {
+                Code::Slot(slot, _) => computed(*slot)?,
+                Code::Call(call) if *call.function == KEY => &call.arguments[0],
+                Code::Call(call) => break call,
+                _ => return None,
+            };
+        };
+        let distance = Distance::of(call.function).filter(|of| of.descends == key.is_descending)?;
+        let ([Code::Slot(slot, _), other, ..] | [other, Code::Slot(slot, _), ..]) =
+            &call.arguments[..]
+        else {
+            return None;
+        };
+        let is_constant = matches!(other, Code::Literal(_) | Code::Parameter(_) | Code::Once(..));
+        (is_constant && *slot < width && self.keeps_all()).then_some((
+            distance.metric,
+            *slot,
+            other,
+        ))
+    }
+
+    fn first(&self, sort: &Sort, rows: usize) -> Option<Folding> {
         // The stored bytes of an array or a document do not sort as its parts do.
         let has_order = |slot: usize| {
             let declared = |read: &ScanColumn| self.scan.table.columns()[read.position].data_type;
@@ -131,7 +175,7 @@ impl<'r> Chain<'r> {
         let is_stored = sort.keys.iter().all(|(slot, _)| has_order(*slot));
         let order = sort.keys.iter().map(|(slot, key)| (*slot, key.is_descending)).collect();
         let rows = u32::try_from(rows).ok().filter(|rows| *rows > 0)?;
-        (keeps_all && is_stored && sort.keys.len() <= FOLDED_MAX)
+        (self.keeps_all() && is_stored && sort.keys.len() <= FOLDED_MAX)
             .then_some(Folding::First { order, rows })
     }
 }
@@ -190,6 +234,28 @@ impl Run {
         let is_worth_it = sort.presorted == 0 && rows <= 2 * self.batch_rows();
         let (source, chain) = self.foldable(&sort.input, outer, start).filter(|_| is_worth_it)?;
         Some((source, Arc::new(chain.first(sort, rows)?)))
+    }
+
+    /// The same if the first key is a distance (N9). Returns the future of the folding.
+    pub(super) fn nearest_below<'r>(
+        &'r self,
+        sort: &'r Sort,
+        rows: usize,
+        outer: &Outer,
+        start: &Start,
+    ) -> Option<(Source<'r>, impl Future<Output = Option<Arc<Folding>>> + use<'r>)> {
+        let is_worth_it = sort.presorted == 0 && (1..=2 * self.batch_rows()).contains(&rows);
+        let (source, chain) = self.foldable(&sort.input, outer, start).filter(|_| is_worth_it)?;
+        let (metric, slot, other) = chain.distance(sort.keys.first()?)?;
+        Some((source, async move {
+            // If the vector fails, the first row reports that.
+            let vector = numbers(&self.constant(other, &[]).await.ok()?).ok()?;
+            Some(Arc::new(Folding::Nearest {
+                slot,
+                query: Query::new(metric, &vector)?,
+                rows: rows as u32,
+            }))
+        }))
     }
 
     fn foldable<'r>(
@@ -296,6 +362,17 @@ impl Source<'_> {
             Some(Folding::First { order, rows }) if inexact.is_empty() => {
                 let order = order.iter().map(|(slot, desc)| (field(*slot), *desc)).collect();
                 Some(Fold::First { order, rows: *rows })
+            }
+            Some(Folding::Nearest { slot, query, rows }) => {
+                let is_implied =
+                    |of: &ColumnTest| of.slot == *slot && matches!(of.check, Check::Vector);
+                let is_exact =
+                    scan.tests.iter().all(|of| !inexact.contains(&of.slot) || is_implied(of));
+                is_exact.then(|| Fold::Nearest {
+                    field: cell(*slot),
+                    query: query.clone(),
+                    rows: *rows,
+                })
             }
             _ => None,
         };

@@ -36,6 +36,7 @@ impl Tally {
                     | Datum::Json(_)
                     | Datum::Bytes(_)
                     | Datum::Decimal(_)
+                    | Datum::Floats(_)
                     | Datum::Array(_)
                     | Datum::Struct(_)
             ) {
@@ -60,6 +61,7 @@ pub(super) fn address(value: &Datum) -> Option<usize> {
     match value {
         Datum::String(text) | Datum::Json(text) => Some(text.as_ptr().addr()),
         Datum::Bytes(bytes) => Some(bytes.as_ptr().addr()),
+        Datum::Floats(floats) => Some(floats.as_ptr().addr()),
         Datum::Array(parts) | Datum::Struct(parts) => Some(parts.as_ptr().addr()),
         _ => None,
     }

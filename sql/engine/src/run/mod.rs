@@ -13,6 +13,7 @@
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
 //! | `fallback` | replaces a plan that reads too many rows |
+//! | `nearest` | searches a vector index |
 //! | `recursion` | repeats the step of `WITH RECURSIVE` |
 //! | `spill` | moves rows to a file and back |
 //! | `memory`, `pace` | count memory and work |
@@ -30,6 +31,7 @@ mod hash;
 mod lookup;
 mod members;
 mod memory;
+mod nearest;
 mod pace;
 mod parts;
 mod recursion;
@@ -105,6 +107,8 @@ pub struct Figures {
     pub runs: usize,
     /// The requests that it has sent.
     pub requests: usize,
+    /// The entries of a vector index that it has read.
+    pub(crate) entries: usize,
     /// The time that it has worked, with its inputs and without waits.
     pub busy: Duration,
     /// The time from its first call to its last result.
@@ -315,6 +319,7 @@ impl Run {
             }
             Operator::Recursion(recursion) => self.recursion(recursion, outer),
             Operator::Fallback { plans, rows } => self.fallback(plans, *rows, outer),
+            Operator::Nearest(nearest) => self.nearest(node, nearest, outer),
             Operator::Union(inputs) => self.union(inputs, outer, start),
         }
     }

@@ -134,7 +134,7 @@ impl Run {
         })
     }
 
-    fn count_scanned(&self, rows: usize) -> Result<()> {
+    pub(super) fn count_scanned(&self, rows: usize) -> Result<()> {
         self.host.count_rows(rows);
         match self.plan.settings.rows_max {
             Some(most) if self.scanned.fetch_add(rows, Relaxed) + rows > most => {
@@ -356,7 +356,7 @@ impl<'r> Cursor<'r> {
     async fn update_terms(&mut self) -> Result<()> {
         let source @ Source { run, scan, .. } = self.source;
         if self.is_long && self.filter.is_none() {
-            let (filter, inexact) = run.filter_of(scan).await?;
+            let (filter, inexact) = run.filter_of(scan, |_| true).await?;
             self.filter = Some(filter);
             if self.streams() {
                 self.reduction = source.reduction(self.folding.as_deref(), &inexact);

@@ -6,7 +6,7 @@ use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Node, Sort};
 use crate::tree::SortKey;
 use async_stream::try_stream;
-use futures::TryStreamExt;
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use scalar::Datum;
 use scalar::order::write_key;
 use tables::Result;
@@ -88,6 +88,14 @@ impl Run {
         let (start, limit) = (Start { demand, ..start }, limit.unwrap_or(usize::MAX));
         let mut batches = match self.first_below(sort, limit, outer, &start) {
             Some((source, folding)) => self.gather(&sort.input, source, Some(folding)),
+            None if let Some((source, folding)) =
+                self.nearest_below(sort, limit, outer, &start) =>
+            {
+                folding
+                    .map(move |folding| self.gather(&sort.input, source, folding))
+                    .flatten_stream()
+                    .boxed()
+            }
             None => self.open(&sort.input, outer, start),
         };
         Box::pin(try_stream! {

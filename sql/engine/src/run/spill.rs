@@ -147,6 +147,7 @@ pub(super) fn encode(out: &mut Vec<u8>, value: &Datum) {
         Datum::String(text) => put(11, &count(text.len()), text.as_bytes()),
         Datum::Json(text) => put(12, &count(text.len()), text.as_bytes()),
         Datum::Bytes(bytes) => put(13, &count(bytes.len()), bytes),
+        Datum::Floats(floats) => encode(out, &Datum::of_floats(floats)),
         Datum::Array(parts) | Datum::Struct(parts) => {
             put(14 + u8::from(matches!(value, Datum::Struct(_))), &count(parts.len()), &[]);
             parts.iter().for_each(|part| encode(out, part));

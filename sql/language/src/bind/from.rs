@@ -287,7 +287,7 @@ impl Binder<'_> {
         self.environment.catalog.is_draft() && (is_public || !self.expanded.is_empty())
     }
 
-    /// The id of a table's vector index. It has no entries, so a scan that forces it reads the table.
+    /// The id of a table's vector index from before level 8. A scan that forces it reads the table.
     pub(super) fn vector_index(&self, table: &tables::catalog::Table, name: &str) -> Option<u32> {
         let schema =
             table.name().rsplit_once('.').map_or(String::new(), |(schema, _)| format!("{schema}."));

@@ -83,7 +83,9 @@ impl Privileges {
     /// The order of an index tells about its columns, even if the result has none of them.
     pub(super) fn add_index(&mut self, table: &Arc<Table>, name: &str) {
         let short = |index: &TableIndex| index.name().rsplit('.').next().map(str::to_lowercase);
-        let named = table.indexes().iter().find(|index| short(index) == Some(name.to_lowercase()));
+        // A search reads the rows, and returns nothing from its index.
+        let mut indexes = table.indexes().iter().filter(|index| !index.is_vector());
+        let named = indexes.find(|index| short(index) == Some(name.to_lowercase()));
         self.orders.extend(named.map(|index| (table.clone(), index.indexed().to_vec())));
     }
 

@@ -127,16 +127,17 @@ impl Binder<'_> {
         use tables::postgres::BaseType as B;
         let is_kept = |output: &Output| {
             let base = output.data_type.element().unwrap_or(&output.data_type).base();
-            !matches!(
-                base,
-                None | Some(
-                    B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector
+            output.data_type.element().and_then(scalar::Type::base) != Some(B::Vector)
+                && !matches!(
+                    base,
+                    None | Some(
+                        B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector
+                    )
                 )
-            )
         };
         refuse_if(
             !outputs.iter().all(is_kept),
-            "a row or a name of the catalog in a WITH that changes rows",
+            "a row, vector[] or a name of the catalog in a WITH that changes rows",
         )?;
         let index = self.system_index([STEPS.to_owned(), name.to_owned()]);
         let renumbered = |own: &Output| {

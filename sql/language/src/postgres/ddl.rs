@@ -364,7 +364,14 @@ impl Planner<'_> {
         }
         self.choose_sequence_kind(column);
         if let Some(own) = column.proto.take() {
-            column.declared = Some(enum_type(self.catalog, &own, self.path)?);
+            let is_array = matches!(column.data_type, tables::Type::Array(_));
+            let written = super::parse::TypeName {
+                declared: tables::postgres::BaseType::Enum.into(),
+                is_array,
+                own: Some(own),
+            };
+            let resolved = written.resolved(self.catalog, self.path)?.column(&column.name)?;
+            (column.declared, column.data_type) = (resolved.declared, resolved.data_type);
         }
         Ok(())
     }

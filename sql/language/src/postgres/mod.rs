@@ -193,12 +193,15 @@ pub(crate) fn enum_type(catalog: &Catalog, written: &str, path: &[String]) -> Re
 }
 
 impl parse::TypeName {
-    /// Looks up the name of an enum.
+    /// Looks up the name of an enum. Without one, `vector` means pgvector's type.
     ///
     /// # Errors
     /// If there is no such type.
     pub fn resolved(self, catalog: &Catalog, path: &[String]) -> Result<Self> {
         let Some(own) = &self.own else { return Ok(self) };
-        Ok(Self { declared: enum_type(catalog, own, path)?, own: None, ..self })
+        match enum_type(catalog, own, path) {
+            Ok(declared) => Ok(Self { declared, own: None, ..self }),
+            Err(error) => self.as_vector().ok_or(error),
+        }
     }
 }

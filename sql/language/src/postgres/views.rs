@@ -46,7 +46,7 @@ const VIEWS: &[(&str, &str)] = &[
     ("information_schema.columns", "SELECT current_database() AS table_catalog, nspname AS table_schema, relname AS table_name, attname AS column_name,
         attnum::int AS ordinal_position, CASE WHEN attgenerated = '' THEN adbin END::varchar AS column_default,
         CASE WHEN attnotnull THEN 'NO' ELSE 'YES' END::varchar AS is_nullable,
-        CASE typcategory WHEN 'A' THEN 'ARRAY' WHEN 'E' THEN 'USER-DEFINED' ELSE format_type(atttypid, NULL) END::varchar AS data_type,
+        CASE WHEN typcategory = 'A' THEN 'ARRAY' WHEN typcategory = 'E' OR typname = 'vector' THEN 'USER-DEFINED' ELSE format_type(atttypid, NULL) END::varchar AS data_type,
         CASE WHEN atttypid IN (1042, 1043) AND atttypmod > 0 THEN atttypmod - 4 END AS character_maximum_length,
         CASE WHEN atttypid IN (25, 1042, 1043) THEN CASE WHEN atttypmod > 0 THEN (atttypmod - 4) * 4 ELSE 1073741824 END END AS character_octet_length,
         CASE atttypid WHEN 21 THEN 16 WHEN 23 THEN 32 WHEN 20 THEN 64 WHEN 700 THEN 24 WHEN 701 THEN 53

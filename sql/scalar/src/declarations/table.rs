@@ -3,7 +3,8 @@
 use super::Declaration;
 use crate::aggregates;
 use crate::functions::{
-    arrays, casts, graphs, json, legacy, numbers, operators, search, sequences, strings, time,
+    arrays, casts, graphs, json, legacy, numbers, operators, requests, search, sequences, strings,
+    time,
 };
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -26,6 +27,7 @@ pub static TABLE: &[&[Declaration]] = &[
     operators::arithmetic::DECLARATIONS,
     operators::bits::DECLARATIONS,
     operators::like::DECLARATIONS,
+    requests::DECLARATIONS,
     search::DECLARATIONS,
     sequences::DECLARATIONS,
     strings::characters::DECLARATIONS,

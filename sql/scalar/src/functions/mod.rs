@@ -11,6 +11,7 @@ pub mod arrays;
 pub mod graphs;
 pub mod json;
 pub mod protos;
+pub mod requests;
 pub mod search;
 pub mod sequences;
 pub mod time;

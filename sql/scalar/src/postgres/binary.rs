@@ -45,6 +45,9 @@ pub fn read(mut bytes: &[u8], data_type: &Type, context: &Context<'_>) -> Result
     let value = match data_type.base() {
         None => read_array(rest, data_type.element().ok_or_else(invalid)?, context)?,
         Some(B::Inet) => read_inet(rest, context)?,
+        Some(B::Vector) => {
+            super::vectors::read_binary(std::mem::take(rest)).ok_or_else(invalid)??
+        }
         Some(B::Enum | B::Trigger | B::RegProcedure) => {
             super::text::read(utf8(std::mem::take(rest))?, data_type, context)?
         }
@@ -204,6 +207,8 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
             to.extend(span.micros().to_be_bytes());
             to.extend([span.days, span.months].map(i32::to_be_bytes).as_flattened());
         }
+        (Datum::Floats(floats), _) => write(to, &Datum::of_floats(floats), data_type)?,
+        (Datum::Array(_), Some(B::Vector)) => super::vectors::write_binary(to, value)?,
         (Datum::Array(elements), None) => {
             write_array(to, elements, &[elements.len()], part_type(data_type, 0), 1)?
         }

@@ -33,6 +33,14 @@ pub fn place(from: &Type, to: &Type) -> Option<Place> {
         (.., Some(B::Enum), Some(B::Enum)) => {
             (super::oid_of(from) == super::oid_of(to)).then_some(Place::Implicit)
         }
+        (Type::Array(from), _, _, Some(B::Vector)) => {
+            let is_number =
+                matches!(from.base(), Some(B::Int4 | B::Int8 | B::Numeric | B::Float4 | B::Float8));
+            is_number.then_some(Place::Assignment)
+        }
+        (_, Type::Array(to), Some(B::Vector), _) => {
+            (**to == Type::Float32).then_some(Place::Implicit)
+        }
         (_, Type::Array(to), Some(B::Int2Vector), _) => place(&B::Int2.into(), to),
         (Type::Array(from), _, _, Some(B::OidVector)) => {
             keeps_values(from, &B::Oid.into()).then_some(Place::Explicit)
@@ -130,6 +138,11 @@ pub fn fit(value: &Datum, declared: Declared, may_cut: bool) -> Result<Datum> {
         Datum::Interval(span) => {
             Interval::exact(span.months, span.days, declared.fit_micros(span.micros())).into()
         }
+        Datum::Array(all)
+            if declared.is_vector() && !all.iter().any(|part| part.parts().is_ok()) =>
+        {
+            super::vectors::fit(all, declared).map(|()| value.clone())?
+        }
         Datum::Array(all) => Datum::Array(
             all.iter().map(|part| fit(part, declared, may_cut)).collect::<Result<_>>()?,
         ),
@@ -150,6 +163,11 @@ pub fn cast(value: &Datum, from: &Type, to: &Type, context: &Context<'_>) -> Res
     let has_zone = [from, to].map(|data_type| *data_type == Type::Timestamp);
     Ok(match (value, to.base()) {
         (Datum::Null, _) => Datum::Null,
+        (Datum::Array(_), None) if from.base() == Some(B::Vector) => value.clone(),
+        (Datum::Array(_), Some(B::Vector)) if from.element().is_some() => {
+            let floats = cast(value, from, &Type::Float32.array(), context)?;
+            super::vectors::fit(floats.parts()?, B::Vector.into()).map(|()| floats)?
+        }
         (Datum::Array(parts) | Datum::Struct(parts), None) => {
             let part = |(index, part)| match from.base() {
                 Some(_) => cast(part, &Type::Int64, text::part_type(to, index), context),

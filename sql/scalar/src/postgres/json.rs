@@ -166,7 +166,9 @@ fn to_json(value: &Datum, data_type: &Type, zone: Option<&Zone>) -> Result<Strin
         Datum::Null => "null".into(),
         Datum::Bool(truth) => truth.to_string(),
         Datum::Json(text) => text.to_string(),
-        Datum::Array(_) | Datum::Struct(_) => nested(value, data_type, zone, ",")?,
+        Datum::Array(_) | Datum::Struct(_) if data_type.base() != Some(BaseType::Vector) => {
+            nested(value, data_type, zone, ",")?
+        }
         Datum::Timestamp(at) => Jsonb::quoted(&time::show(
             at.micros,
             (*data_type == Type::Timestamp).then(|| time::clocks(zone)),

@@ -29,6 +29,7 @@ mod spanner;
 pub mod strings;
 pub mod text;
 pub mod time;
+pub(crate) mod vectors;
 
 pub use fixed::Fixed;
 pub use session::{Connection, Port};

@@ -10,7 +10,10 @@ use tables::postgres::{BaseType, Jsonb};
 
 /// Whether values of a type need a [`KEY`].
 pub fn needs_key(data_type: &Type) -> bool {
-    matches!(data_type.base(), None | Some(BaseType::Float4 | BaseType::Float8 | BaseType::Jsonb))
+    matches!(
+        data_type.base(),
+        None | Some(BaseType::Float4 | BaseType::Float8 | BaseType::Jsonb | BaseType::Vector)
+    )
 }
 
 /// Whether a type is stored as a text with another order. Equality needs no key.

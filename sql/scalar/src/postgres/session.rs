@@ -4,6 +4,7 @@
 use super::signature::{Row, asked, lax, sql, strict, varying};
 use super::text;
 use crate::Volatility::{Statement, Volatile};
+use crate::functions::requests::SecureContext;
 use crate::{Call, Datum, Function, Request};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -22,6 +23,11 @@ pub trait Connection: Send + Sync + std::fmt::Debug {
 
     /// The value of a setting, if the client has it.
     fn setting(&self, name: &str) -> Option<String>;
+
+    /// What the client has attached to its request. Only the Cloud Spanner API has a place for it.
+    fn secure_context(&self) -> Option<&SecureContext> {
+        None
+    }
 
     /// Returns `None` if the client does not use the PostgreSQL port.
     fn port(&self) -> Option<&dyn Port>;

@@ -188,6 +188,7 @@ static TABLE: LazyLock<BTreeMap<&'static str, Vec<Signature>>> = LazyLock::new(|
         strings::ROWS,
         strings::bytes::ROWS,
         time::ROWS,
+        super::vectors::ROWS,
     ];
     let mut table: BTreeMap<_, Vec<Signature>> = BTreeMap::new();
     for row in parts.into_iter().flatten() {

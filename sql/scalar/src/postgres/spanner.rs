@@ -2,12 +2,16 @@
 
 use super::signature::{Row, aggregate, shared, sql};
 use crate::aggregates::COUNT_DISTINCT;
-use crate::functions::arrays::vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
+use crate::functions::arrays::vectors::{
+    APPROX_COSINE_DISTANCE, APPROX_DOT_PRODUCT, APPROX_EUCLIDEAN_DISTANCE, COSINE_DISTANCE,
+    DOT_PRODUCT, EUCLIDEAN_DISTANCE,
+};
 use crate::functions::json::conversions::{
     BOOL_ARRAY, FLOAT32_ARRAY, FLOAT64_ARRAY, INT64_ARRAY, STRING_ARRAY,
 };
 use crate::functions::json::queries::JSON_QUERY_ARRAY;
 use crate::functions::numbers::BIT_REVERSE;
+use crate::functions::requests::SECURE_CONTEXT;
 use crate::functions::strings::{FARM_FINGERPRINT, GENERATE_UUID, SOUNDEX, SPLIT_SUBSTR};
 
 const VECTORS: &str = "float8[] float8[] > float8";
@@ -18,6 +22,7 @@ pub(super) static ROWS: &[Row] = &[
     shared("spanner.bit_reverse", "int8 bool > int8", &BIT_REVERSE),
     shared("spanner.farm_fingerprint", "T > int8 for text bytea", &FARM_FINGERPRINT),
     shared("spanner.generate_uuid", "> text", &GENERATE_UUID),
+    shared("spanner.secure_context", "text > text", &SECURE_CONTEXT),
     shared("spanner.soundex", "text > text", &SOUNDEX),
     shared("spanner.split_substr", "text text int8 int8? > text", &SPLIT_SUBSTR),
 
@@ -28,9 +33,9 @@ pub(super) static ROWS: &[Row] = &[
     shared("spanner.cosine_distance", VECTORS, &COSINE_DISTANCE),
     shared("spanner.dot_product", VECTORS, &DOT_PRODUCT),
     shared("spanner.euclidean_distance", VECTORS, &EUCLIDEAN_DISTANCE),
-    sql("spanner.approx_cosine_distance", VECTORS_AND_OPTIONS, "spanner.cosine_distance(a1, a2)"),
-    sql("spanner.approx_dot_product", VECTORS_AND_OPTIONS, "spanner.dot_product(a1, a2)"),
-    sql("spanner.approx_euclidean_distance", VECTORS_AND_OPTIONS, "spanner.euclidean_distance(a1, a2)"),
+    shared("spanner.approx_cosine_distance", VECTORS_AND_OPTIONS, &APPROX_COSINE_DISTANCE),
+    shared("spanner.approx_dot_product", VECTORS_AND_OPTIONS, &APPROX_DOT_PRODUCT),
+    shared("spanner.approx_euclidean_distance", VECTORS_AND_OPTIONS, &APPROX_EUCLIDEAN_DISTANCE),
 
     shared("spanner.bool_array", "jsonb > bool[]", &BOOL_ARRAY),
     shared("spanner.float32_array", "jsonb > float4[]", &FLOAT32_ARRAY),

@@ -47,6 +47,7 @@ pub fn read(text: &str, data_type: &Type, context: &Context<'_>) -> Result<Datum
         B::Json => RawJson::new(text).map(|_| Datum::Json(text.into()))?,
         B::Jsonb => Datum::Json(Jsonb::parse(text)?.to_string().into()),
         B::Uuid => Datum::Uuid(read_uuid(text).ok_or_else(invalid)?),
+        B::Vector => super::vectors::read(text)?,
         B::Int2Vector | B::OidVector => {
             let element = if base == B::OidVector { B::Oid } else { B::Int2 };
             let numbers =
@@ -65,7 +66,7 @@ pub struct Spelling {
     pub escapes_bytes: bool,
 }
 
-fn invalid(text: &str, data_type: &Type) -> Error {
+pub(super) fn invalid(text: &str, data_type: &Type) -> Error {
     let message = format!("invalid input syntax for type {}: \"{text}\"", name_of(data_type));
     SqlState::InvalidTextRepresentation.error(message)
 }
@@ -191,6 +192,8 @@ pub fn write(to: &mut String, value: &Datum, data_type: &Type, zone: Option<&Zon
         }
         (Datum::Interval(span), _) => put(&time::intervals::show(*span)),
         (Datum::Date(_) | Datum::Time(_) | Datum::Uuid(_) | Datum::Numeric(_), _) => put(value),
+        (Datum::Floats(floats), _) => write(to, &Datum::of_floats(floats), data_type, zone),
+        (Datum::Array(floats), Some(BaseType::Vector)) => super::vectors::write(to, floats),
         (Datum::Array(numbers), Some(_)) => {
             put(&Vec::from_iter(numbers.iter().map(Datum::to_string)).join(" "))
         }
@@ -245,7 +248,8 @@ pub(super) fn type_name(oid: i64, typmod: Option<i64>) -> String {
     let found = u32::try_from(oid).ok().and_then(type_of);
     let Some(data_type) = found else {
         let record = oid_of(&Type::Struct([].into())).into();
-        let known = [(0, "-"), (705, "unknown"), (record, "record"), (2287, "record[]")];
+        let known =
+            [(0, "-"), (705, "unknown"), (record, "record"), (2287, "record[]"), (1560, "bit")];
         return known
             .iter()
             .find(|(known, _)| *known == oid)

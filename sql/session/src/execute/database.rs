@@ -312,8 +312,9 @@ impl Database {
         })
     }
 
-    /// Samples all tables (O20).
+    /// Balances all vector indexes (N5), and samples all tables (O20).
     pub(crate) async fn analyze(&self) -> Result<()> {
+        self.schema.balance().await?;
         let tables = self.schema.newest().await.tables().cloned().collect();
         self.engine.activity.samples.analyze(&self.schema, tables).await
     }

@@ -217,6 +217,7 @@ impl<'c> Change<'c> {
             steps: self.steps,
             is_measured,
             has_low_priority: self.parsed.has_low_priority,
+            secure_context: self.parsed.secure_context.as_ref(),
         }
     }
 

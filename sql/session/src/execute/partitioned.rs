@@ -239,6 +239,7 @@ impl Partitioned<'_> {
             steps: &[],
             is_measured: false,
             has_low_priority: parsed.has_low_priority,
+            secure_context: parsed.secure_context.as_ref(),
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

@@ -472,6 +472,7 @@ impl Transaction {
             steps: &[],
             is_measured: parsed.is_profiled,
             has_low_priority: parsed.has_low_priority,
+            secure_context: parsed.secure_context.as_ref(),
         };
         if parsed.has_steps() {
             return Box::pin(self.run_steps(context, parsed)).await;
@@ -743,6 +744,7 @@ impl ReadOnlyTransaction {
             steps: &[],
             is_measured: parsed.is_profiled,
             has_low_priority: parsed.has_low_priority,
+            secure_context: parsed.secure_context.as_ref(),
         };
         match read_statement(context, parsed, &self.request_tag).await {
             Some(result) => result,

@@ -13,7 +13,7 @@ pub(super) fn warning(catalog: &Catalog) -> Option<String> {
         ("TTL", table(|of| of.deletion.is_some())),
         ("synonyms", table(|of| !of.synonyms.is_empty())),
         ("search indexes", table(|of| of.indexes.iter().any(|index| index.search.is_some()))),
-        ("vector indexes", object(|kind| matches!(kind, ObjectKind::VectorIndex(_)))),
+        ("vector indexes", catalog.vector_indexes().next().is_some()),
         ("change streams", object(|kind| matches!(kind, ObjectKind::ChangeStream(_)))),
         ("HIDDEN", column(|of| of.hidden && !of.is_internal())),
         ("ON UPDATE", column(|of| of.on_update.is_some())),

@@ -29,6 +29,8 @@ pub(super) enum Kind {
     /// Any text.
     Free,
     Bool,
+    /// An integer from 1 to this one.
+    Count(u16),
     Duration,
     Zone,
     Staleness,
@@ -98,7 +100,9 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("enable_sort", "on", Kind::Bool),
     ("escape_string_warning", "on", Kind::Bool),
     ("extra_float_digits", "1", Kind::Free),
+    ("hnsw.ef_search", "40", Kind::Count(1_000)),
     ("idle_in_transaction_session_timeout", "0", Kind::Duration),
+    ("ivfflat.probes", "1", Kind::Count(32_768)),
     ("jit", "off", Kind::Bool),
     ("lc_collate", "C", Kind::Fixed),
     ("lc_ctype", "C", Kind::Fixed),
@@ -106,6 +110,8 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("maintenance_work_mem", "64MB", Kind::Free),
     ("max_identifier_length", "63", Kind::Fixed),
     ("max_index_keys", "16", Kind::Fixed),
+    ("max_parallel_maintenance_workers", "2", Kind::Free),
+    ("max_parallel_workers_per_gather", "2", Kind::Free),
     ("plan_cache_mode", "auto", Kind::Free),
     ("role", NO_ROLE, Kind::Fixed),
     ("row_security", "on", Kind::Bool),
@@ -209,6 +215,12 @@ pub(super) fn checked(name: &str, value: &str) -> Result<String> {
         }
         Kind::Free => Some(value.to_owned()),
         Kind::Bool => read_bool(value).map(|is_on| on_or_off(is_on).to_owned()),
+        Kind::Count(most) => value
+            .trim()
+            .parse()
+            .ok()
+            .filter(|count| (1..=most).contains(count))
+            .map(|count: u16| count.to_string()),
         Kind::Duration => milliseconds(value).map(|total| {
             let unit = UNITS.iter().find(|(_, size)| total > 0 && total % size == 0);
             unit.map_or("0".to_owned(), |(unit, size)| format!("{}{unit}", total / size))

@@ -1,5 +1,6 @@
 //! What a statement knows about a client that does not use the PostgreSQL port.
 
+use scalar::functions::requests::SecureContext;
 use scalar::postgres::{Connection, Port};
 use std::sync::Arc;
 use tables::catalog::Catalog;
@@ -33,14 +34,19 @@ impl Caller {
         )
     }
 
-    pub(crate) fn connection(self: &Arc<Self>, catalog: &Arc<Catalog>) -> Arc<dyn Connection> {
-        Arc::new(Client { caller: self.clone(), catalog: catalog.clone() })
+    pub(crate) fn connection(
+        self: &Arc<Self>,
+        catalog: &Arc<Catalog>,
+        secure_context: Option<Arc<SecureContext>>,
+    ) -> Arc<dyn Connection> {
+        Arc::new(Client { caller: self.clone(), catalog: catalog.clone(), secure_context })
     }
 }
 
 struct Client {
     caller: Arc<Caller>,
     catalog: Arc<Catalog>,
+    secure_context: Option<Arc<SecureContext>>,
 }
 
 impl Connection for Client {
@@ -54,6 +60,10 @@ impl Connection for Client {
 
     fn setting(&self, name: &str) -> Option<String> {
         self.caller.setting(&self.catalog, name)
+    }
+
+    fn secure_context(&self) -> Option<&SecureContext> {
+        self.secure_context.as_deref()
     }
 
     fn port(&self) -> Option<&dyn Port> {

@@ -153,6 +153,7 @@ impl Command {
             C::DropBundle => Command::DropProtoBundle,
             C::AlterTable { .. }
             | C::AlterIndex(_)
+            | C::RebuildIndex(_)
             | C::AlterSequence { .. }
             | C::AlterBundle(_)
             | C::AlterStream { .. }

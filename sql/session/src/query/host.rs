@@ -21,11 +21,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use tables::Result;
-use tables::catalog::{Access, Catalog, Table};
+use tables::catalog::{Access, Catalog, Table, TableIndex};
 use tables::internal::RangeRead;
 use tables::lease::Schema;
 use tables::read::Reader;
+use tables::vectors::{Candidates, Clustered, Search};
+use tables::{Error, Result};
 use tokio::runtime::Handle;
 use txn::client::Snapshot;
 
@@ -167,6 +168,20 @@ impl Host for Transactional {
 
     fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move { self.reader(need).lock(range).await })
+    }
+
+    fn search<'a>(
+        &'a self,
+        table: &'a Table,
+        index: &'a TableIndex,
+        search: &'a Search,
+        need: Need,
+    ) -> BoxFuture<'a, Result<Option<Candidates>>> {
+        Box::pin(async move {
+            let index = Clustered::of(table, index)
+                .ok_or_else(|| Error::internal("a search needs a vector index"))?;
+            index.search(&self.reader(need), search).await
+        })
     }
 
     fn is_locking(&self) -> bool {

@@ -23,6 +23,7 @@ use language::googlesql::parse::written;
 use language::postgres::parse::Ddl;
 use proto::KeyRange;
 use scalar::Zone;
+use scalar::functions::requests::SecureContext;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -49,6 +50,8 @@ pub struct Parsed {
     pub(crate) is_profiled: bool,
     /// Whether the statement waits for all others under overload (Y17).
     pub(crate) has_low_priority: bool,
+    /// What `SECURE_CONTEXT` reads.
+    pub(crate) secure_context: Option<Arc<SecureContext>>,
     /// Whether the statement is a query that may call the function of a change stream.
     reads_stream: bool,
     /// Whether strict mode applies in every database.
@@ -165,6 +168,7 @@ impl Parsed {
             text,
             is_profiled: false,
             has_low_priority: false,
+            secure_context: None,
             is_always_strict: false,
             within: None,
             estimates: None,
@@ -181,6 +185,7 @@ impl Parsed {
             text: self.text.clone(),
             within: self.within.clone(),
             estimates: self.estimates.clone(),
+            secure_context: self.secure_context.clone(),
             files: self.files.clone(),
             quotes: self.quotes.clone(),
             declared: self.declared.clone(),
@@ -204,6 +209,7 @@ impl Parsed {
             quotes: self.quotes.clone(),
             is_always_strict: self.is_always_strict,
             has_low_priority: self.has_low_priority,
+            secure_context: self.secure_context.clone(),
             shows_schema: self.shows_schema,
             ..Parsed::of(ast, self.text.clone())
         }
@@ -280,6 +286,11 @@ impl Parsed {
     /// Returns the same statement with a low priority.
     pub fn with_low_priority(&self) -> Parsed {
         Parsed { has_low_priority: true, programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Returns the same statement with the values that `SECURE_CONTEXT` reads. No plan holds them.
+    pub fn with_secure_context(&self, values: Arc<SecureContext>) -> Parsed {
+        Parsed { secure_context: Some(values), programs: self.programs.clone(), ..self.uncached() }
     }
 
     /// Returns the same statement, with a plan that shows these parameters by their names.

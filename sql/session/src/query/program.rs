@@ -14,6 +14,7 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use language::bind::{Bound, Privileges, ResultColumn, parameter_uses};
 use scalar::Datum;
+use scalar::functions::requests::SecureContext;
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -65,6 +66,7 @@ pub(crate) struct StatementContext<'o> {
     pub(crate) steps: &'o [(&'o str, Vec<Row>)],
     pub(crate) is_measured: bool,
     pub(crate) has_low_priority: bool,
+    pub(crate) secure_context: Option<&'o Arc<SecureContext>>,
 }
 
 impl StatementContext<'_> {
@@ -193,7 +195,7 @@ impl Program {
             ))
             .await?;
         }
-        let client = || context.caller.connection(catalog);
+        let client = || context.caller.connection(catalog, context.secure_context.cloned());
         let connection = Some(connection.map_or_else(client, |state| state.clone()));
         let inputs = Inputs { connection, ..inputs };
         let plan = match &self.others {

@@ -55,6 +55,7 @@ fn indexes(catalog: &Catalog) -> Vec<Row> {
     rows
 }
 
+/// Those without entries.
 fn vector_indexes(catalog: &Catalog) -> impl Iterator<Item = (&str, &Table, VectorIndex)> {
     catalog.objects.iter().filter_map(|object| {
         let index = object.vector_index()?;
@@ -67,7 +68,11 @@ fn filter(table: &Table, columns: &[u32]) -> Value {
 }
 
 fn index_type(index: &TableIndex) -> &'static str {
-    if index.lists().is_empty() { "INDEX" } else { "SEARCH" }
+    match () {
+        _ if index.is_vector() => "VECTOR",
+        _ if index.lists().is_empty() => "INDEX",
+        _ => "SEARCH",
+    }
 }
 
 fn index_row(catalog: &Catalog, table: &Table, index: &TableIndex) -> Row {
@@ -152,6 +157,9 @@ fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
     let names = [table.name(), index.name(), index_type(index)];
     if let Some(search) = &definition.search {
         return listed(table, names, &search.lists, &search.storing);
+    }
+    if let Some(declared) = definition.as_scann(table.id()) {
+        return listed(table, names, &declared.columns, &declared.storing);
     }
     let column = |id: u32| table.definition().column(id);
     let key = definition.key.iter().zip(1..).filter_map(|(part, position)| {

@@ -73,3 +73,4 @@ mod timeouts;
 mod tracing_spans;
 mod transactions;
 mod typed_values;
+mod vectors;

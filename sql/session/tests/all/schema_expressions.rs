@@ -88,9 +88,10 @@ async fn check_over_rows(session: &mut Session, calls: &[Call]) {
     assert_values("THEN RETURN", calls, &returned);
 }
 
-/// All functions except those over several rows. `ARRAY` takes a subquery.
+/// All functions except those over several rows. `ARRAY` takes a subquery, and a table has no request.
 fn of_one_row() -> impl Iterator<Item = &'static Function> {
-    FUNCTIONS.iter().filter(|function| !function.is_aggregate() && function.name != "ARRAY")
+    let is_special = |name| matches!(name, "ARRAY" | "SECURE_CONTEXT");
+    FUNCTIONS.iter().filter(move |function| !function.is_aggregate() && !is_special(function.name))
 }
 
 #[tokio::test]

@@ -30,6 +30,8 @@ pub(crate) struct Runner {
     violation: Option<Error>,
     refusal: Option<Error>,
     preparations: u32,
+    /// See [`Draft::lacks_level_8`].
+    lacks_level_8: bool,
     /// The fills of indexes for the next statement that this process has seen succeed.
     prepared: Vec<AwaitedJob>,
     /// The jobs that this process has last seen succeed, and when they did.
@@ -74,6 +76,7 @@ impl Runner {
             violation: None,
             refusal: None,
             preparations: 0,
+            lacks_level_8: false,
             prepared: Vec::new(),
             proof: None,
             foreign: Vec::new(),
@@ -177,6 +180,7 @@ impl Runner {
         } else if self.record.statements.iter().any(Change::needs_level_5) {
             self.schema.raise(LEVEL_5).await?;
         }
+        self.lacks_level_8 = self.schema.lacks_level_for_vectors(&self.record.statements).await;
         // Only a record tells whether a failed attempt has committed.
         let (made, record, is_stored) = if self.is_stored || self.is_named {
             persist(&self.schema, &|| Box::pin(self.try_to_step(Some(&self.key)))).await?
@@ -199,6 +203,7 @@ impl Runner {
             let found = self.stored_record(locked)?;
             let mut record = found.as_ref().unwrap_or(&self.record).clone();
             let mut draft = Draft::new(catalog, locked.stored.head.next_id);
+            draft.lacks_level_8 = self.lacks_level_8;
             let violation = self.violation.as_ref();
             let refusal = self.refusal.as_ref();
             let proven_at = self.proven_at(&record, catalog);

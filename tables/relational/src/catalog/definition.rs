@@ -10,6 +10,7 @@ use super::options::Options;
 use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8};
 use super::spelling::Spellings;
 use super::stream::Watch;
+use super::vectors::Vectors;
 use crate::catalog::SameName;
 use crate::plants;
 use crate::value::{Declared, Element, Precision, Type, Value, type_text};
@@ -223,6 +224,11 @@ impl Column {
     /// Sets the precision of a column that has no values yet. Other types are left as they are.
     pub(crate) fn set_nanos(&mut self, has_nanos: bool) {
         self.has_nanos = has_nanos && self.has_timestamps();
+    }
+
+    /// The number of floats that each value has, if the column declares one.
+    pub fn dimensions(&self) -> Option<u32> {
+        self.vector_length.or_else(|| self.declared?.dimensions())
     }
 
     /// Whether the column has the type `TOKENLIST`.
@@ -446,6 +452,9 @@ pub struct Index {
     /// The clauses of a search index. `None` for an ordinary one.
     #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
     pub search: Option<Search>,
+    /// The clauses of a vector index (level 8).
+    #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
+    pub vectors: Option<Vectors>,
     /// The ids of the columns in `WHERE … IS NOT NULL`.
     #[serde(rename = "where", default, skip_serializing_if = "is_default")]
     pub filter: Vec<u32>,
@@ -719,6 +728,8 @@ impl Definition {
             || self.columns.iter().any(|column| column.has_collation_c && column.has_all_letters)
             || self.columns.iter().any(|of| of.declared.is_none() && of.data_type.holds_time())
             || self.nulled_in_googlesql().next().is_some()
+            || self.columns.iter().any(|column| column.declared.is_some_and(Declared::is_vector))
+            || self.indexes.iter().any(|index| index.vectors.is_some())
     }
 
     /// The columns of keys with `ON DELETE SET NULL`. Dumps of level 7 drop the clause in GoogleSQL.

@@ -12,10 +12,13 @@
 //! The one indexed column of a search index is its first `TOKENLIST`, and stands for a
 //! [term](crate::search) of any of them. Its entries have no values. It still lists all its columns as
 //! stored, so that writers read them, and no statement drops them.
+//!
+//! In a [vector index](crate::vectors), the one indexed column stands for a section and a leaf.
 
 use super::definition::{Column, Definition, Index, KeyColumn, Phase};
 use super::path::{Path, is_ambiguous};
 use super::table::{levels, place_of};
+use super::vectors::Known;
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{Error, Result};
@@ -34,6 +37,8 @@ pub struct TableIndex {
     required: Vec<usize>,
     /// For a search index, the positions of its `TOKENLIST` columns.
     lists: Vec<usize>,
+    /// For a vector index, its leaves.
+    pub(crate) known: Known,
 }
 
 impl TableIndex {
@@ -68,8 +73,9 @@ impl TableIndex {
         if !index.is_written() && used.any(|id| table.column(*id).is_none()) {
             // A repair has dropped the index. The layout suffices to find and delete its entries.
             let path = Path::new(columns, layout, Vec::new(), Vec::new());
-            let (indexed, required, lists) = Default::default();
-            return Ok(TableIndex { definition: index.clone(), path, indexed, required, lists });
+            let (indexed, required, lists, known) = Default::default();
+            let definition = index.clone();
+            return Ok(TableIndex { definition, path, indexed, required, lists, known });
         }
         let place = |id: u32| place_of(columns, id, &index.name);
         let parts = key.iter().map(|part| place(part.column)).collect::<Result<Vec<usize>>>()?;
@@ -87,6 +93,7 @@ impl TableIndex {
                 .map(place)
                 .collect::<Result<_>>()?,
             lists: lists.map(place).collect::<Result<_>>()?,
+            known: Known::default(),
             definition: index.clone(),
             path: Path::new(columns, layout, parts.clone(), packed),
             indexed: parts[..index.key.len()].to_vec(),
@@ -118,12 +125,13 @@ impl TableIndex {
         &self.indexed
     }
 
-    /// Returns the entry for a row, or `None` if the index omits the row.
+    /// Returns the entry for a row, or `None` if the index omits the row. In a vector index, the
+    /// row does not decide the key, so this is `None` too.
     ///
     /// # Errors
     /// `Limit` if the key is too long.
     pub fn entry(&self, columns: &[Column], row: &[Value]) -> Result<Option<(Key, proto::Value)>> {
-        if self.required.iter().any(|column| row[*column].is_null()) {
+        if self.is_vector() || self.required.iter().any(|column| row[*column].is_null()) {
             return Ok(None);
         }
         let key = self
@@ -145,10 +153,16 @@ impl TableIndex {
         &self.lists
     }
 
+    /// Whether this is a vector index.
+    #[doc(hidden)]
+    pub fn is_vector(&self) -> bool {
+        self.definition.vectors.is_some()
+    }
+
     /// Whether queries can read the index in place of its table.
     #[doc(hidden)]
     pub fn is_readable(&self) -> bool {
-        self.is_public() && self.lists.is_empty()
+        self.is_public() && self.lists.is_empty() && !self.is_vector()
     }
 
     /// Whether two versions of a row certainly have the same entries.
@@ -202,6 +216,7 @@ impl Index {
     /// that contains all its rows.
     pub(crate) fn serves_foreign_key(&self, is_referenced: bool) -> bool {
         self.phase == Phase::Public
+            && self.vectors.is_none()
             && if is_referenced {
                 self.unique
                     && self.filter.iter().all(|id| self.key.iter().any(|part| part.column == *id))

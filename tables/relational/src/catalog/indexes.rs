@@ -79,6 +79,9 @@ impl Table {
 
 /// `parent` names the table that the index is interleaved in. `gap` stands before the columns.
 pub(super) fn written(table: &Table, index: &Index, parent: Option<&str>, gap: &str) -> String {
+    if let Some(declared) = index.as_scann(table.id()) {
+        return vector(&index.name, table, &declared, gap);
+    }
     if index.is_constraint {
         let (owner, name) = (quoted_name(table.name()), quoted_name(&index.name));
         let columns = table.ordered(index.key.iter().map(|part| (part.column, part.desc)));

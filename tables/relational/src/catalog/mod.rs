@@ -48,6 +48,7 @@ pub mod timeline;
 pub mod transfer;
 pub(crate) mod uses;
 pub mod v1;
+pub(crate) mod vectors;
 pub(crate) mod work;
 
 pub use bundle::{Bundle, ProtoKind};

@@ -51,9 +51,10 @@ fn own_name(name: &str) -> String {
 /// The type that stands for a stored type, as a statement declares it.
 pub fn type_text(stored: Type, declared: Option<Declared>) -> String {
     let declared = declared.unwrap_or_else(|| Declared::of_stored(stored));
+    let is_array = matches!(stored, Type::Array(_)) && !declared.is_vector();
     let declared =
         declared.as_enum().map_or_else(|| declared.to_string(), |of| quote_path(&of.name));
-    format!("{declared}{}", if matches!(stored, Type::Array(_)) { "[]" } else { "" })
+    format!("{declared}{}", if is_array { "[]" } else { "" })
 }
 
 fn names(table: &Table, ids: impl IntoIterator<Item = u32>) -> String {
@@ -409,6 +410,9 @@ impl Statements<'_> {
         if let Some(search) = &index.search {
             return search_index(table, index, search, parent);
         }
+        if let Some(declared) = index.as_scann(table.id()) {
+            return vector_index(&index.name, table, &declared);
+        }
         let shape = table.definition().shape(index);
         let parts = index.key.iter().zip(&shape.parts).map(|(part, declared)| {
             let own = declared
@@ -427,6 +431,18 @@ impl Statements<'_> {
                 "ALTER TABLE {on} ADD CONSTRAINT {name} {} ({key})",
                 if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" }
             );
+        }
+        if let Some(vectors) = &index.vectors {
+            return [
+                format!(
+                    "CREATE INDEX {name} ON {on} USING {} ({key} {})",
+                    vectors.method.name(),
+                    vectors.class()
+                ),
+                clause(" WITH (", &options_text(&index.options), ")"),
+                clause(" WHERE ", &shape.predicate.unwrap_or_default(), ""),
+            ]
+            .concat();
         }
         let mut text = format!(
             "CREATE {}INDEX {name} ON {on} ({key})",

@@ -451,9 +451,13 @@ fn alter_column(
         return Ok(());
     }
     let is_recoded = is_recoded(column.data_type, expected.data_type);
+    // A vector index stores a STRING as BYTES.
+    let has_it = |index: &&crate::catalog::Index| {
+        index.is_written() && index.vectors.is_none() && index.has_column(column.id)
+    };
     if is_recoded
         && !is_new
-        && let Some(index) = index_with(table, column.id, true)
+        && let Some(index) = table.indexes.iter().find(has_it).map(|index| &index.name)
     {
         let message =
             format!("cannot change the type of column `{name}`: index `{index}` contains it");

@@ -145,6 +145,7 @@ impl Draft<'_> {
             has_nulls_last: table.dialect() == Dialect::Postgres,
             options: Vec::new(),
             search: None,
+            vectors: None,
             filter: Vec::new(),
             unknown: Unknown::new(),
         }

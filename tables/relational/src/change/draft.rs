@@ -47,6 +47,8 @@ pub struct Draft<'c> {
     pub(super) is_strict: bool,
     /// Whether a transaction does the work on stored rows itself (G30).
     pub(crate) is_transactional: bool,
+    /// Whether the servers cannot have level 8, which the entries of a vector index need.
+    pub(crate) lacks_level_8: bool,
     /// The table that it must write anew, perhaps with a column and the expression for its values.
     pub(crate) rewritten: Option<(u32, Option<(u32, String)>)>,
     first_id: u32,
@@ -78,6 +80,7 @@ impl<'c> Draft<'c> {
             older_uses: Arc::default(),
             is_strict: false,
             is_transactional: false,
+            lacks_level_8: false,
             rewritten: None,
             first_id: next_id,
             next_id,
@@ -205,6 +208,7 @@ impl<'c> Draft<'c> {
             Change::CreateLocalityGroup(name, options) => self.create_locality_group(name, options),
             Change::CreateSearchIndex(new) => self.create_search_index(new),
             Change::CreateVectorIndex(index, options) => self.create_vector_index(index, options),
+            Change::RebuildIndex(name) => self.rebuild_index(name),
             Change::CreateStream { name, if_not_exists: true, .. } if self.stream(name).is_ok() => {
                 Ok(())
             }

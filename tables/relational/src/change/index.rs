@@ -6,6 +6,7 @@ use super::statement::{AlterIndex, Change, CreateIndex};
 use super::table::{key_columns, limit};
 use crate::catalog::SameName;
 use crate::catalog::Table;
+use crate::catalog::clauses::Commented;
 use crate::catalog::{Definition, Index, KeyColumn, Phase, Unknown, unknown_column};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
 
@@ -31,7 +32,10 @@ impl Draft<'_> {
                 format!("index `{name}` has no columns"),
             ));
         }
-        let key = key_columns(&format!("index `{name}`"), &statement.columns, &table.columns)?;
+        let key = match statement.clauses.vectors {
+            Some(_) => super::vectors::key_of(statement, &table)?,
+            None => key_columns(&format!("index `{name}`"), &statement.columns, &table.columns)?,
+        };
         let storing = stored_columns(statement, &table)?;
         let named = key.iter().map(|part| &part.column).chain(&storing);
         let mut computed = named.filter_map(|id| table.column(*id)).filter(|of| of.serves_index);
@@ -39,25 +43,16 @@ impl Draft<'_> {
             return Err(Error::unknown_column(&table.name, &taken.name));
         }
 
+        let vectors = statement.clauses.vectors.clone();
         let mut index = Index {
-            id: self.take_id(),
-            name: name.clone(),
-            synonym: None,
-            phase: if self.is_new(table.id) { Phase::Public } else { Phase::Building },
             key,
             storing,
             unique: statement.unique,
             null_filtered: statement.null_filtered,
-            interleaved_in: None,
-            replaces: None,
-            is_managed: false,
-            is_constraint: false,
-            is_primary: false,
-            has_nulls_last: self.catalog.dialect == crate::catalog::Dialect::Postgres,
-            options: Vec::new(),
-            search: None,
-            filter: Vec::new(),
-            unknown: Unknown::new(),
+            has_nulls_last: self.catalog.dialect == crate::catalog::Dialect::Postgres
+                && vectors.is_none(),
+            vectors,
+            ..self.plain_index(name, &table)
         };
         set_filter(&mut index, &table, &statement.not_null)?;
         if let Some(ancestor) = &statement.interleave_in {
@@ -66,6 +61,31 @@ impl Draft<'_> {
         table.indexes.push(index);
         self.set(table);
         Ok(())
+    }
+
+    /// A new index without columns and clauses.
+    pub(super) fn plain_index(&mut self, name: &str, table: &Definition) -> Index {
+        Index {
+            id: self.take_id(),
+            name: name.to_owned(),
+            synonym: None,
+            phase: if self.is_new(table.id) { Phase::Public } else { Phase::Building },
+            key: Vec::new(),
+            storing: Vec::new(),
+            unique: false,
+            null_filtered: false,
+            interleaved_in: None,
+            replaces: None,
+            is_managed: false,
+            is_constraint: false,
+            is_primary: false,
+            has_nulls_last: false,
+            options: Vec::new(),
+            search: None,
+            vectors: None,
+            filter: Vec::new(),
+            unknown: Unknown::new(),
+        }
     }
 
     /// Returns the id of the table that an index will be interleaved in.
@@ -94,13 +114,8 @@ impl Draft<'_> {
     /// until the new one is filled.
     pub(super) fn alter_index(&mut self, statement: &AlterIndex) -> Result<()> {
         let AlterIndex { name, column, is_added } = statement;
-        let table = self.table_of_index(name).ok_or_else(|| self.no_index(name))?.clone();
-        let is_named = |index: &&Index| index.is_written() && index.is_named(name);
-        let old: Vec<Index> = table.indexes.iter().filter(is_named).cloned().collect();
-        let [old] = &old[..] else {
-            return Err(Error::schema(format!("index `{name}` is being changed"))
-                .with_hint("SHOW JOBS shows the progress"));
-        };
+        let (table, old) = self.settled_index(name)?;
+        let old = &old;
         let names = table.columns.iter().map(|column| &column.name[..]);
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
@@ -112,8 +127,10 @@ impl Draft<'_> {
                 "ALTER INDEX is not supported for an index with these clauses",
             ));
         }
-        if old.search.is_some() {
-            let new = super::search::altered(&table, old, id, *is_added)?;
+        if old.search.is_some() || old.vectors.is_some() {
+            let altered =
+                if old.search.is_some() { super::search::altered } else { super::vectors::altered };
+            let new = altered(&table, old, id, *is_added)?;
             self.replace_index(table, old.id, new);
             return Ok(());
         }
@@ -140,8 +157,19 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// Finds an index that no successor is about to replace, and its table.
+    pub(super) fn settled_index(&self, name: &str) -> Result<(Definition, Index)> {
+        let table = self.table_of_index(name).ok_or_else(|| self.no_index(name))?;
+        let is_named = |index: &&Index| index.is_written() && index.is_named(name);
+        let [index] = Vec::from_iter(table.indexes.iter().filter(is_named))[..] else {
+            return Err(Error::schema(format!("index `{name}` is being changed"))
+                .with_hint("SHOW JOBS shows the progress"));
+        };
+        Ok((table.clone(), index.clone()))
+    }
+
     /// Adds the successor of the index with the id `old`.
-    fn replace_index(&mut self, mut table: Definition, old: u32, new: Index) {
+    pub(super) fn replace_index(&mut self, mut table: Definition, old: u32, new: Index) {
         let is_new = self.is_new(table.id);
         let successor = Index {
             id: self.take_id(),
@@ -149,6 +177,12 @@ impl Draft<'_> {
             replaces: (!is_new).then_some(old),
             ..new
         };
+        let shape = table.shapes.iter().find(|(id, _)| *id == old);
+        table.shapes.extend(shape.map(|(_, shape)| (successor.id, shape.clone())));
+        let comment = table.comments.iter().find(|(subject, _)| *subject == Commented::Index(old));
+        table
+            .comments
+            .extend(comment.map(|(_, text)| (Commented::Index(successor.id), text.clone())));
         if is_new {
             table.indexes.retain(|index| index.id != old);
         }
@@ -156,7 +190,11 @@ impl Draft<'_> {
         self.set(table);
     }
 
-    fn no_index(&self, name: &str) -> Error {
+    pub(super) fn no_index(&self, name: &str) -> Error {
+        if self.object(name).is_some_and(|object| object.vector_index().is_some()) {
+            return Error::schema(format!("vector index `{name}` has no entries yet"))
+                .with_hint("ALTER VECTOR INDEX … REBUILD, or REINDEX INDEX, builds it");
+        }
         let all = self.tables().flat_map(|table| &table.indexes);
         let near = nearest(name, all.map(|index| &index.name[..]));
         let error = Error::unknown_object("index", name);

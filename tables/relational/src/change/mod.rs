@@ -39,6 +39,7 @@ mod stream;
 mod table;
 mod truncate;
 mod unique;
+mod vectors;
 
 pub use crate::catalog::changes::Changes;
 pub use codec::StoredChange;

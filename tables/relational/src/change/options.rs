@@ -65,9 +65,7 @@ impl Draft<'_> {
                 return Ok(());
             }
             Element::Table(name) | Element::Column(name, _) => self.table(name)?,
-            Element::Index(name) => {
-                self.table_of_index(name).ok_or_else(|| Error::unknown_object("index", name))?
-            }
+            Element::Index(name) => self.table_of_index(name).ok_or_else(|| self.no_index(name))?,
         }
         .clone();
         match element {
@@ -79,6 +77,7 @@ impl Draft<'_> {
                 let named = table.indexes.iter_mut().filter(|index| index.is_named(name));
                 for index in named.filter(|index| index.is_written()) {
                     super::unique::check_alterable(index)?;
+                    super::vectors::check_options(index, new)?;
                     change_options(&mut index.options, new);
                 }
             }

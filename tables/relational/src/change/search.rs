@@ -1,18 +1,15 @@
-//! `CREATE SEARCH INDEX` and `CREATE VECTOR INDEX`.
+//! `CREATE SEARCH INDEX`.
 
 use super::index::{check_count, check_schema_of_index, ids_of};
-use super::statement::{NewOptions, NewSearchIndex};
+use super::statement::NewSearchIndex;
 use super::{CreateIndex, Draft};
 use crate::catalog::options::change_options;
-use crate::catalog::{Column, Definition, Index, KeyColumn, Object, Phase, Unknown};
-use crate::catalog::{ObjectKind, Search, VectorIndex};
+use crate::catalog::{Column, Definition, Index, KeyColumn, Object, Search};
 use crate::error::{Error, Result};
-
-const DISTANCES: [&str; 3] = ["COSINE", "EUCLIDEAN", "DOT_PRODUCT"];
 
 impl Draft<'_> {
     /// Checks the name of a new index, and returns its table. Returns `None` if nothing is to do.
-    fn table_for(&self, index: &CreateIndex) -> Result<Option<Definition>> {
+    pub(super) fn table_for(&self, index: &CreateIndex) -> Result<Option<Definition>> {
         let name = &index.name;
         let is_vector_index = self.object(name).and_then(Object::vector_index).is_some();
         if index.if_not_exists && (self.table_of_index(name).is_some() || is_vector_index) {
@@ -51,65 +48,11 @@ impl Draft<'_> {
             ));
         }
         let filter = ids_of(&table, &declared.not_null)?;
-        let mut index = Index {
-            id: self.take_id(),
-            name: declared.name.clone(),
-            synonym: None,
-            phase: if self.is_new(table.id) { Phase::Public } else { Phase::Building },
-            key: Vec::new(),
-            storing: Vec::new(),
-            unique: false,
-            null_filtered: false,
-            interleaved_in: None,
-            replaces: None,
-            is_managed: false,
-            is_constraint: false,
-            is_primary: false,
-            has_nulls_last: false,
-            options: Vec::new(),
-            search: None,
-            filter: Vec::new(),
-            unknown: Unknown::new(),
-        };
-        index.filter = filter;
+        let mut index = Index { filter, ..self.plain_index(&declared.name, &table) };
         lay_out(&mut index, &table, search);
         change_options(&mut index.options, options);
         table.indexes.push(index);
         self.set(table);
-        Ok(())
-    }
-
-    pub(super) fn create_vector_index(
-        &mut self,
-        declared: &CreateIndex,
-        new: &NewOptions,
-    ) -> Result<()> {
-        let Some(table) = self.table_for(declared)? else { return Ok(()) };
-        let name = &declared.name;
-        let mut index = VectorIndex {
-            table: table.id,
-            columns: ids_of(&table, declared.columns.iter().map(|(name, _)| name))?,
-            storing: ids_of(&table, &declared.storing)?,
-            filter: ids_of(&table, &declared.not_null)?,
-            options: Vec::new(),
-        };
-        change_options(&mut index.options, new);
-        if table.column(index.columns[0]).is_none_or(|column| column.vector_length.is_none()) {
-            let message = format!("the first column of vector index `{name}` has no vector_length");
-            return Err(
-                Error::schema(message).with_hint("declare it as ARRAY<FLOAT32>(vector_length=>n)")
-            );
-        }
-        let is_distance = |(name, value): &(String, String)| {
-            name == "distance_type"
-                && DISTANCES.iter().any(|known| known.eq_ignore_ascii_case(value))
-        };
-        if !index.options.iter().any(is_distance) {
-            let hint = format!("set the option distance_type to {}", DISTANCES.join(", "));
-            return Err(Error::schema(format!("vector index `{name}` has no valid distance_type"))
-                .with_hint(hint));
-        }
-        self.put_named(name, ObjectKind::VectorIndex(index));
         Ok(())
     }
 }

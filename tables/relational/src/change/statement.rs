@@ -10,6 +10,7 @@ use crate::catalog::codec::is_default;
 use crate::catalog::graph::Graph;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
+use crate::catalog::vectors::Vectors;
 use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};
 use crate::value::{Declared, Precision, Type, type_text};
@@ -108,6 +109,8 @@ pub enum Change {
     CreateLocalityGroup(String, NewOptions),
     CreateSearchIndex(NewSearchIndex),
     CreateVectorIndex(CreateIndex, NewOptions),
+    /// `ALTER VECTOR INDEX … REBUILD`.
+    RebuildIndex(String),
     CreateStream {
         name: String,
         if_not_exists: bool,
@@ -188,6 +191,9 @@ pub struct Clauses {
     /// The declaration of the new index.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shape: Option<Box<Shape>>,
+    /// The clauses of an index of pgvector.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vectors: Option<Vectors>,
     /// The options of the new sequence.
     #[serde(default, skip_serializing_if = "is_default")]
     pub counting: Vec<SequenceOption>,
@@ -716,7 +722,9 @@ impl Change {
                 format!("ALTER TABLE {table}")
             }
             Change::SetOptions(Element::Database, _) => "ALTER DATABASE".to_owned(),
-            Change::SetOptions(Element::Index(name), _) => format!("ALTER INDEX {name}"),
+            Change::SetOptions(Element::Index(name), _) | Change::RebuildIndex(name) => {
+                format!("ALTER INDEX {name}")
+            }
             Change::SetOptions(Element::LocalityGroup(name), _) => {
                 format!("ALTER LOCALITY GROUP {name}")
             }
@@ -750,6 +758,10 @@ impl Change {
             | Change::CreateObject(CreateObject { clauses, .. }) => Some(clauses),
             _ => None,
         }
+    }
+
+    pub(crate) fn is_vector_index(&self) -> bool {
+        matches!(self, Change::CreateVectorIndex(..))
     }
 
     /// Whether programs below level 6 cannot read the change, or would overlook a part of it.
@@ -814,6 +826,7 @@ impl Change {
             | C::CreateLocalityGroup(..)
             | C::CreateSearchIndex(_)
             | C::CreateVectorIndex(..)
+            | C::RebuildIndex(_)
             | C::CreateStream { .. }
             | C::AlterStream { .. }
             | C::CreateGraph { .. }
@@ -825,7 +838,11 @@ impl Change {
 impl Clauses {
     /// Whether the record of a batch has something to store beside the statement.
     pub(crate) fn are_stored(&self) -> bool {
-        self.set_properties() || self.if_exists || self.ascends || self.need_level_7()
+        self.set_properties()
+            || self.vectors.is_some()
+            || self.if_exists
+            || self.ascends
+            || self.need_level_7()
     }
 
     /// Whether the clauses add something to a table's definition, or depend on it.

@@ -253,6 +253,8 @@ impl Databases {
         Box::pin(async move {
             let empty = Catalog::empty(dialect);
             let mut draft = Draft::new(&empty, 1);
+            draft.lacks_level_8 = statements.iter().any(Change::is_vector_index)
+                && (self.settings.raise)(crate::catalog::record::LEVEL_8).await.is_err();
             draft.set_time_zone(time_zone)?;
             if dialect == Dialect::Postgres {
                 let locale =

@@ -1,11 +1,11 @@
 //! A background worker for all databases. It completes jobs and batches left behind by processes
-//! that have exited, deletes the rows of dropped databases, and applies row deletion policies. It also drops
-//! indexes that were created for a foreign key which was never added.
+//! that have exited, deletes the rows of dropped databases, and applies row deletion policies. It also
+//! balances vector indexes, and drops indexes that were created for a foreign key which was never added.
 
 use super::{Databases, Named, clear, names};
 use crate::batch;
 use crate::catalog::timeline::Timeline;
-use crate::catalog::{Catalog, store};
+use crate::catalog::{Catalog, TableIndex, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
 use crate::jobs::{self, Job, claim};
@@ -75,6 +75,9 @@ struct Seen {
     batches: Vec<Key>,
     /// Whether anything was left to do, including work that is not a job.
     has_work: bool,
+    /// Whether the catalog has a vector index, and whether one had work.
+    has_vectors: bool,
+    is_balancing: bool,
     /// The catalog, until a search finds it idle and unchanged.
     timeline: Option<Timeline>,
 }
@@ -109,7 +112,7 @@ impl Databases {
             let others = std::mem::take(&mut failures.lasting);
             *self.obstacles.lock() = if jobs.is_empty() { others } else { jobs };
             is_idle = failures.now.is_empty()
-                && seen.values().all(|seen| !seen.has_work)
+                && seen.values().all(|seen| !seen.has_work && !seen.is_balancing)
                 && self.client.router().nodes().len() == 1;
             failures.end_search();
             if look == 0
@@ -193,10 +196,20 @@ impl Databases {
             for named in self.list().await? {
                 let before = before.get(&named.prefix);
                 // An error in one database does not affect the other databases.
-                let now = self.look_at(&named, before).await.unwrap_or_else(|error| {
+                let mut now = self.look_at(&named, before).await.unwrap_or_else(|error| {
                     failures.add(&format!("finish the jobs of database `{}`", named.name), &error);
                     before.cloned()
                 });
+                if let Some(now) = now.as_mut().filter(|now| now.has_vectors) {
+                    let balanced = async { self.schema(&named).await?.balance().await }.await;
+                    now.is_balancing = balanced.unwrap_or_else(|error| {
+                        failures.add(
+                            &format!("balance the vector indexes of database `{}`", named.name),
+                            &error,
+                        );
+                        true
+                    });
+                }
                 seen.extend(now.map(|now| (named.prefix, now)));
             }
             Ok(seen)
@@ -259,7 +272,10 @@ impl Databases {
             || !jobs.is_empty()
             || !batches.is_empty()
             || must_release;
-        Ok(Some(Seen { written, jobs, batches, has_work, timeline: Some(timeline) }))
+        let has_vectors = !catalog.is_dropped
+            && catalog.tables().flat_map(|table| table.indexes()).any(TableIndex::is_vector);
+        let (is_balancing, timeline) = (false, Some(timeline));
+        Ok(Some(Seen { written, jobs, batches, has_work, has_vectors, is_balancing, timeline }))
     }
 }
 

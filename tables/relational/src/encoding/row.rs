@@ -305,6 +305,15 @@ impl<'r> Cells<'r> {
         Some(cell)
     }
 
+    /// Reads the next value if it is an array of FLOAT32 without NULL.
+    #[doc(hidden)]
+    pub fn read_floats(&mut self) -> Option<impl ExactSizeIterator<Item = f32> + use<'r>> {
+        let mut cells = Cells { rest: self.rest.strip_prefix(&[TAG_ARRAY])? };
+        let floats = proto::vectors::narrow_floats(cells.take_text()?)?;
+        self.rest = cells.rest;
+        Some(floats)
+    }
+
     /// The nanoseconds that [`read_value`](Self::read_value) leaves out of the next value.
     #[doc(hidden)]
     #[inline]

@@ -1,9 +1,11 @@
 //! Fills an index that is being built. A large index with a range of its own is filled in [`sorted`]
-//! order. Any other is filled page by page, with its rows locked (J3).
+//! order. Any other is filled page by page, with its rows locked (J3). A vector index first gets its
+//! leaves (N7).
 
 mod sorted;
 
 use super::Job;
+use super::balance::Balance;
 use super::claim::Claim;
 use super::pace::Pace;
 use crate::catalog::{Catalog, Phase, Table, TableIndex};
@@ -12,6 +14,7 @@ use crate::lease::Schema;
 use crate::plants;
 use crate::read::pages::{self, Page};
 use crate::value::Row;
+use crate::vectors::Clustered;
 use crate::write::Writer;
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -31,10 +34,25 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     if has_fault(plants::PUBLIC_TOO_EARLY) {
         return Ok(());
     }
+    if let Some(clustered) = Clustered::of(table, &table.indexes()[index]) {
+        let balance = Balance { schema, index: clustered };
+        Box::pin(balance.train()).await?;
+        page_by_page(schema, table, index, claim).await?;
+        return balance.pass().await.map(drop);
+    }
     let sorted = sorted::Fill { schema, table, index };
     if sorted.is_worthwhile().await? {
         return Box::pin(sorted.run(claim)).await;
     }
+    page_by_page(schema, table, index, claim).await
+}
+
+async fn page_by_page(
+    schema: &Arc<Schema>,
+    table: &Arc<Table>,
+    index: usize,
+    claim: &mut Claim,
+) -> Result<()> {
     let mut next = Some(claim.next().unwrap_or_else(|| table.range().start));
     let mut filling = FuturesOrdered::new();
     let mut pace = Pace::new();

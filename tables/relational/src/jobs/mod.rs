@@ -19,6 +19,7 @@
 //! The new index, constraint or column is then dropped, or the column reverts to its former rule.
 //! The job record keeps the error. `CANCEL JOB` has the same effect.
 
+pub(crate) mod balance;
 mod cancel;
 mod check;
 pub(crate) mod claim;

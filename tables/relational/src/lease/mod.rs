@@ -50,8 +50,10 @@ pub use snapshot::SnapshotSchema;
 
 use crate::capture::Lanes;
 use crate::catalog::formula::Formulas;
+use crate::catalog::record::LEVEL_8;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Rights, store};
+use crate::change::Change;
 use crate::encoding::Prefix;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
@@ -243,6 +245,11 @@ impl Schema {
     /// Raises the universe's level before rows that need it are written.
     pub(crate) async fn raise(&self, level: u32) -> Result<()> {
         (self.settings.raise)(level).await
+    }
+
+    /// Whether statements create a vector index, and older servers keep it from having entries.
+    pub(crate) async fn lacks_level_for_vectors(&self, statements: &[Change]) -> bool {
+        statements.iter().any(Change::is_vector_index) && self.raise(LEVEL_8).await.is_err()
     }
 
     /// Raises the level for a large commit. With older servers, its portions have no records (Z21).

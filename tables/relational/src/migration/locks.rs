@@ -82,7 +82,10 @@ fn mode_of(change: &Change, old: &Definition, new: Option<&Definition>) -> Table
     }
     match (change, alteration) {
         (
-            Change::CreateIndex(_) | Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..),
+            Change::CreateIndex(_)
+            | Change::CreateSearchIndex(_)
+            | Change::CreateVectorIndex(..)
+            | Change::RebuildIndex(_),
             _,
         )
         | (_, Some(TableChange::Edit(TableEdit::Validate(_)))) => TableMode::Share,

@@ -4,11 +4,13 @@ use crate::catalog::formula::Text;
 use crate::catalog::work::Kind;
 use crate::catalog::{Catalog, Table, TableIndex};
 use crate::error::{Error, Result};
+use crate::jobs::balance::train_within;
 use crate::jobs::{Job, check_rows, check_value};
 use crate::lease::Schema;
 use crate::plants;
 use crate::read::{Reader, pages};
 use crate::value::{Row, Value};
+use crate::vectors::Clustered;
 use crate::write::Writer;
 use proto::plant::has_fault;
 use proto::request::LockMode;
@@ -97,6 +99,11 @@ impl Rows<'_> {
         let filled = table.indexes().iter().filter(|of| Some(of.definition().id) == job.element);
         let mut fresh =
             Vec::from_iter(filled.filter(|_| job.kind == Kind::Fill).filter_map(own_range));
+        if job.kind == Kind::Fill
+            && let Some(index) = Clustered::of(table, &table.indexes()[index()?])
+        {
+            Box::pin(train_within(self.txn, &scan.reader, self.schema, index)).await?;
+        }
         while let Some(page) = scan.page().await? {
             self.lock_new(&mut fresh, &scan).await?;
             match job.kind {

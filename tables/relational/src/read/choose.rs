@@ -71,7 +71,9 @@ pub fn choose(
         }
     };
     if let Some(name) = forced {
-        if name.is_same_name(BASE_TABLE) {
+        // Only the planner searches a vector index.
+        let is_vector = |index: &TableIndex| index.is_vector() && is_called(index, name);
+        if name.is_same_name(BASE_TABLE) || table.indexes().iter().any(is_vector) {
             return Ok(AccessPath::Table);
         }
         // A search index has no entries for rows, so only the planner can use it.
@@ -130,12 +132,14 @@ fn has_all_rows(table: &Table, index: &TableIndex, known: &Constraints) -> bool 
     index.required().iter().all(excludes)
 }
 
+/// A hint names an index without its schema.
+fn is_called(index: &TableIndex, name: &str) -> bool {
+    let short = index.name().rsplit('.').next().unwrap_or_default();
+    short.is_same_name(name) && index.definition().is_written()
+}
+
 fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
-    let is_named = |index: &TableIndex| {
-        // A hint names an index without its schema.
-        let short = index.name().rsplit('.').next().unwrap_or_default();
-        short.is_same_name(name) && index.definition().is_written()
-    };
+    let is_named = |index: &TableIndex| is_called(index, name);
     let indexes = table.indexes();
     let public = indexes.iter().position(|index| is_named(index) && index.is_public());
     let Some(place) = public.or_else(|| indexes.iter().position(is_named)) else {

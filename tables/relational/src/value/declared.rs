@@ -10,6 +10,8 @@ use std::fmt;
 
 /// The most bytes of a `name`.
 pub const NAME_BYTES_MAX: usize = 63;
+/// The most numbers of a `vector`.
+pub const DIMENSIONS_MAX: usize = 16_000;
 /// The microseconds from 1970 to 2000, where PostgreSQL's times begin.
 pub const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
@@ -90,6 +92,7 @@ base_types! {
     Enum "anyenum" "anyenum" 3500 0 4 'E' Type::String(None),
     Jsonb "jsonb" "jsonb" 3802 3807 (-1) 'U' Type::Json,
     RegNamespace "regnamespace" "regnamespace" 4089 4090 4 'N' Type::Int64,
+    Vector "vector" "vector" 9000 9001 (-1) 'U' Type::Array(Element::Float32),
 }
 
 /// What a type declares in parentheses.
@@ -102,6 +105,8 @@ pub enum Modifier {
     Digits(u16, i16),
     /// The digits of a second in `time(p)`, `timestamp(p)` and `interval(p)`.
     Fraction(u8),
+    /// The numbers of `vector(n)`.
+    Dimensions(u16),
     /// Which enum it is.
     Enum(super::enums::Interned),
 }
@@ -188,6 +193,7 @@ impl Declared {
                 0x7fff << 16 | i32::from(digits)
             }
             Some(Modifier::Fraction(digits)) => digits.into(),
+            Some(Modifier::Dimensions(count)) => count.into(),
         }
     }
 
@@ -196,6 +202,7 @@ impl Declared {
         use BaseType as B;
         let modifier = match base {
             B::Varchar | B::Bpchar if typmod > 4 => Some(Modifier::Length(typmod as u32 - 4)),
+            B::Vector if typmod > 0 => Some(Modifier::Dimensions(typmod as u16)),
             B::Numeric if typmod >= 4 => {
                 let scale = (((typmod - 4) & 0x7ff) ^ 0x400) - 0x400;
                 Some(Modifier::Digits(((typmod - 4) >> 16) as u16, scale as i16))
@@ -214,6 +221,7 @@ impl Declared {
         let is_wider = match (self.modifier, other.modifier) {
             (new, old) if self.base == Bpchar => new == old,
             (None, _) => true,
+            (Some(Modifier::Dimensions(new)), Some(Modifier::Dimensions(old))) => new == old,
             (Some(Modifier::Length(new)), Some(Modifier::Length(old))) => new >= old,
             (Some(Modifier::Fraction(new)), Some(Modifier::Fraction(old))) => new >= old,
             (Some(Modifier::Digits(new, scale)), Some(Modifier::Digits(old, old_scale))) => {
@@ -264,11 +272,59 @@ impl Declared {
                 Value::Json(Jsonb::parse(&text)?.to_string())
             }
             Value::Json(text) => Raw::new(&text).map(drop).map(|()| Value::Json(text))?,
+            Value::Array(ref elements) if self.is_vector() => {
+                let float = |element: &Value| {
+                    if let Value::Float32(float) = element { Some(*float) } else { None }
+                };
+                self.check_vector(elements.iter().map(float)).map(|()| value)?
+            }
             Value::Array(elements) => Value::Array(
                 elements.into_iter().map(|element| self.fit(element)).collect::<Result<_>>()?,
             ),
             other => other,
         })
+    }
+
+    /// Whether this is pgvector's type (level 8).
+    pub fn is_vector(self) -> bool {
+        self.base == BaseType::Vector
+    }
+
+    /// The `n` of `vector(n)`.
+    pub fn dimensions(self) -> Option<u32> {
+        if let Some(Modifier::Dimensions(count)) = self.modifier {
+            Some(count.into())
+        } else {
+            None
+        }
+    }
+
+    /// Checks the numbers of a `vector`. `None` is NULL.
+    ///
+    /// # Errors
+    /// They are too few or too many, or one is not finite.
+    pub fn check_vector(
+        self,
+        mut floats: impl ExactSizeIterator<Item = Option<f32>>,
+    ) -> Result<()> {
+        let count = floats.len();
+        let problem = match floats.find(|float| !float.is_some_and(f32::is_finite)) {
+            _ if count > DIMENSIONS_MAX => {
+                let message = format!("vector cannot have more than {DIMENSIONS_MAX} dimensions");
+                return Err(SqlState::ProgramLimitExceeded.error(message));
+            }
+            Some(None) => {
+                return Err(SqlState::NullValueNotAllowed.error("array must not contain nulls"));
+            }
+            Some(Some(float)) if float.is_nan() => "NaN not allowed in vector".to_owned(),
+            Some(_) => "infinite value not allowed in vector".to_owned(),
+            None if count == 0 => "vector must have at least 1 dimension".to_owned(),
+            None => match self.dimensions().filter(|expected| *expected as usize != count) {
+                Some(expected) => format!("expected {expected} dimensions, not {count}"),
+                None => return Ok(()),
+            },
+        };
+        Err(SqlState::DataException.error(problem))
     }
 
     /// The part of a text that the type keeps. `char(n)` is stored without its padding.
@@ -329,6 +385,7 @@ impl fmt::Display for Declared {
             None => f.write_str(name),
             Some(Modifier::Enum(_)) => f.write_str(self.as_enum().map_or(name, |of| &of.name)),
             Some(Modifier::Length(length)) => write!(f, "{name}({length})"),
+            Some(Modifier::Dimensions(count)) => write!(f, "{name}({count})"),
             Some(Modifier::Digits(precision, scale)) => write!(f, "{name}({precision},{scale})"),
             Some(Modifier::Fraction(digits)) => {
                 let (first, rest) = name.split_at(name.find(' ').unwrap_or(name.len()));

@@ -31,7 +31,7 @@ mod values;
 pub(crate) mod tests;
 
 pub use decimal::{Decimal, Rounding};
-pub use declared::{BaseType, Declared, EPOCH_MICROS, Modifier, NAME_BYTES_MAX};
+pub use declared::{BaseType, DIMENSIONS_MAX, Declared, EPOCH_MICROS, Modifier, NAME_BYTES_MAX};
 pub use enums::Enum;
 pub use inet::Inet;
 pub use interval::Interval;

@@ -10,6 +10,7 @@
 //! 3. While a UNIQUE index is being built, a row that has no entry yet may have the same values as
 //!    a row with an entry. An old entry is then deleted only if it points to the changed row (W7).
 
+use super::vectors::Placements;
 use super::{count, stamped};
 use crate::catalog::{Phase, Table, TableIndex};
 use crate::error::{Code, Error, Result};
@@ -26,10 +27,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::client::ReadWrite;
 
+/// The changes of vector indexes are written once they are this many. Each holds its vector.
+const PLACEMENTS_MAX: usize = 2_048;
+
 /// The entries that a batch of changes removes and adds, indexed by entry key.
 #[derive(Default)]
 pub(super) struct Entries {
     changed: BTreeMap<Key, Entry>,
+    placements: Placements,
     /// Earlier changes: the ids of a table and its index, and the two lists of an [`Entry`].
     spool: Spool<(u32, usize, Vec<Key>, Vec<Holder>)>,
     tables: BTreeMap<u32, Arc<Table>>,
@@ -108,6 +113,7 @@ impl Entries {
                 continue;
             }
             self.has_old_row |= old.is_some();
+            self.placements.change((table, place), row, old, new)?;
             let entries = |row: &[Value]| index.entries(table.columns(), &table.as_stored(row));
             let mut old = old.map(entries).transpose()?.unwrap_or_default();
             let mut new = new.map(entries).transpose()?.unwrap_or_default();
@@ -152,6 +158,7 @@ impl Entries {
         row: &Key,
         values: &[Value],
     ) -> Result<()> {
+        self.placements.fill((table, index), row, values)?;
         for (key, value) in table.indexes()[index].entries(table.columns(), values)? {
             self.entry(table, index, key).holders.push(Holder { row: row.clone(), value });
         }
@@ -179,6 +186,23 @@ impl Entries {
         Ok(())
     }
 
+    /// Writes the changes of vector indexes if they are many. No later change conflicts with them.
+    pub async fn relieve_placements(&mut self, txn: &ReadWrite) -> Result<()> {
+        if self.placements.len() >= PLACEMENTS_MAX.min(txn.sizes().portion_keys) {
+            self.lock_rows(txn).await?;
+            Box::pin(self.placements.write(txn)).await?;
+        }
+        Ok(())
+    }
+
+    /// Two changes of a row would otherwise deadlock, one with the row and one with its entry (G47).
+    async fn lock_rows(&self, txn: &ReadWrite) -> Result<()> {
+        if self.has_old_row && txn.is_eager() {
+            Box::pin(txn.verify_writes()).await?;
+        }
+        Ok(())
+    }
+
     /// Moves the changes so far out of memory.
     pub fn spill(&mut self, txn: &ReadWrite) -> Result<()> {
         let late =
@@ -195,12 +219,12 @@ impl Entries {
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index.
     pub async fn write(mut self, txn: &ReadWrite) -> Result<usize> {
-        if self.spool.is_empty() && self.changed.is_empty() {
+        if self.spool.is_empty() && self.changed.is_empty() && self.placements.len() == 0 {
             return Ok(self.counted);
         }
-        if self.has_old_row && txn.is_eager() {
-            // Two changes of a row would otherwise deadlock, one with the row and one with its entry (G47).
-            Box::pin(txn.verify_writes()).await?;
+        self.lock_rows(txn).await?;
+        if self.placements.len() > 0 {
+            Box::pin(self.placements.write(txn)).await?;
         }
         if self.spool.is_empty() {
             return Ok(self.counted + Entries::write_some(self.changed, txn).await?);

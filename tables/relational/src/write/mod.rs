@@ -19,6 +19,7 @@ mod entries;
 mod mutation;
 mod references;
 mod stamped;
+pub(crate) mod vectors;
 mod writer;
 
 pub use ahead::Ahead;

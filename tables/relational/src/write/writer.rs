@@ -256,6 +256,7 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// `Limit` if the disk is full.
     pub async fn relieve(&mut self) -> Result<()> {
+        self.entries.relieve_placements(self.txn).await?;
         if self.txn.must_spill()
             || self.txn.sizes().is_large(self.entries.len() + self.references.len(), 0)
                 && self.txn.may_spill()

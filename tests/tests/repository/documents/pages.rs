@@ -13,8 +13,8 @@ const WORDS_MAX: [(&str, usize); 5] = [
     ("start", 1_960),
     ("use", 7_420),
     ("operate", 15_590),
-    ("reference", 49_100),
-    ("internals", 32_470),
+    ("reference", 49_580),
+    ("internals", 33_080),
 ];
 
 #[test]

@@ -32,6 +32,8 @@ mod search;
 
 mod operator;
 
+pub(super) use paths::unqualified_name;
+
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
 use super::membership::without_subqueries;
@@ -82,6 +84,13 @@ impl Planner {
         let local: BTreeSet<Col> = scan.columns.iter().map(|scanned| scanned.column).collect();
         let needed = scan.columns.iter().filter(|scanned| self.needed.contains(&scanned.column));
         let columns: Vec<ScanColumn> = needed.copied().collect();
+
+        if self.fetched.is_some_and(|column| local.contains(&column)) {
+            // A search replaces the spans, so no key implies a condition.
+            let all = self.path_candidate(scan, AccessPath::Table, &[], Goal::ALL)?;
+            let fetch = Candidate::unordered(all.reads, all.estimate);
+            return self.build_scan(scan, &local, columns, conditions, fetch);
+        }
 
         let rewritten = self.rewrite_subqueries(scan, &columns, conditions, goal)?;
         let conditions = rewritten.as_deref().unwrap_or(conditions);

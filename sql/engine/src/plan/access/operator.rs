@@ -14,7 +14,7 @@ use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::Result;
+use tables::{Element, Result, Type};
 
 impl Planner {
     /// Builds the nodes that read `columns`. `local` has all columns of the scan.
@@ -38,7 +38,12 @@ impl Planner {
         let has_filter = !residual.iter().all(Condition::is_hint);
         let accesses = self.compile_reads(best.reads)?;
         let slots = columns.iter().map(|scanned| scanned.column).collect();
+        let is_packed = |slot: &usize| {
+            scan.table.columns()[columns[*slot].position].data_type == Type::Array(Element::Float32)
+                && !self.needed.whole.contains(&columns[*slot].column)
+        };
         let operator = Operator::Scan(node::Scan {
+            packed: (0..columns.len()).filter(is_packed).collect(),
             table: scan.table.clone(),
             accesses,
             by_id: slots_by_id(scan, &columns),

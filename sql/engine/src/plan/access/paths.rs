@@ -19,15 +19,7 @@ impl Planner {
         columns: &[ScanColumn],
         conditions: &[Condition],
     ) -> Result<Vec<AccessPath>> {
-        let mut constraints = not_null_constraints(scan, columns, conditions);
-        for predicate in &scan.predicates {
-            if self.implies(conditions, predicate) {
-                constraints.insert(
-                    predicate.position,
-                    Constraint { not_null: true, ..Constraint::default() },
-                );
-            }
-        }
+        let constraints = self.never_null(scan, columns, conditions);
         let positions: Vec<usize> = columns.iter().map(|scanned| scanned.position).collect();
         let path_named = |name: &str| index_path(scan, &constraints, &positions, name);
         let readable = scan.table.indexes().iter().filter(|index| index.is_readable());
@@ -45,6 +37,25 @@ impl Planner {
             paths.extend(names.iter().filter_map(|name| path_named(name).ok()));
         }
         Ok(paths)
+    }
+
+    /// The columns that have a value in all rows that can meet the conditions.
+    pub(in crate::plan) fn never_null(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &[Condition],
+    ) -> Constraints {
+        let mut constraints = not_null_constraints(scan, columns, conditions);
+        for predicate in &scan.predicates {
+            if self.implies(conditions, predicate) {
+                constraints.insert(
+                    predicate.position,
+                    Constraint { not_null: true, ..Constraint::default() },
+                );
+            }
+        }
+        constraints
     }
 }
 
@@ -98,6 +109,6 @@ fn is_partial(scan: &Scan, name: &str) -> bool {
 }
 
 /// The name of an index without its schema: `by_author` for `blog.by_author`.
-pub(super) fn unqualified_name(index: &TableIndex) -> &str {
+pub(in crate::plan) fn unqualified_name(index: &TableIndex) -> &str {
     index.name().rsplit('.').next().unwrap_or_default()
 }

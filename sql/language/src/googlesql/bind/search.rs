@@ -2,7 +2,10 @@
 
 use super::signature::misuse;
 use crate::bind::{Binder, Operand};
-use engine::tree::Expr;
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::arrays::vectors::{
+    APPROX_COSINE_DISTANCE, APPROX_DOT_PRODUCT, APPROX_EUCLIDEAN_DISTANCE,
+};
 use scalar::functions::search::{
     SCORE, SCORE_NGRAMS, SEARCH, SEARCH_NGRAMS, SEARCH_SUBSTRING, SNIPPET, TERMS, TOKENIZE,
     TOKENLIST_CONCAT,
@@ -17,6 +20,8 @@ use tables::internal::{Grams, TokenList, Tokenizer};
 const IGNORED: &str = "algorithm array_aggregator comparison_type enhance_query enhance_query_options granularity \
     ieee_precision language_tag max min options precision relative_search_types short_tokens_only_for_anchors \
     support_relative_search token_category tree_base";
+static APPROXIMATE: [&Function; 3] =
+    [&APPROX_COSINE_DISTANCE, &APPROX_DOT_PRODUCT, &APPROX_EUCLIDEAN_DISTANCE];
 /// The largest n-gram.
 const GRAM_MAX: u8 = 12;
 
@@ -62,7 +67,7 @@ pub(crate) fn special(
             Type::Bytes,
         ),
         _ if name.starts_with("TOKEN") => tokenize(binder, &mut given)?,
-        _ => exact(binder, &given, call)?,
+        _ => approximate(binder, &mut given, call)?,
     };
     match given.named.iter().find(|(name, _)| !IGNORED.split(' ').any(|own| own == name)) {
         Some((other, _)) => {
@@ -72,14 +77,32 @@ pub(crate) fn special(
     }
 }
 
-/// `APPROX_X(a, b, options => …)` is `X(a, b)`.
-fn exact(binder: &mut Binder<'_>, given: &Arguments<'_>, call: &ast::Function) -> Result<Expr> {
+/// `APPROX_X(a, b, options => …)` takes the vectors that `X(a, b)` takes.
+fn approximate(
+    binder: &mut Binder<'_>,
+    given: &mut Arguments<'_>,
+    call: &ast::Function,
+) -> Result<Expr> {
     let mut call = call.clone();
     call.name = vec![ast::Ident::new(given.function.trim_start_matches("APPROX_"))].into();
     if let FunctionArguments::List(list) = &mut call.args {
         list.args.retain(|argument| matches!(argument, FunctionArg::Unnamed(_)));
     }
-    Ok(binder.expr(&ast::Expr::Function(call))?.expr)
+    let mut bound = binder.expr(&ast::Expr::Function(call))?.expr;
+    if let ExprKind::Call(function, arguments) | ExprKind::SafeCall(function, arguments) =
+        &mut bound.kind
+        && let Some(own) = APPROXIMATE.iter().find(|own| own.name == given.function)
+    {
+        *function = own;
+        arguments.extend(
+            given
+                .take("options")
+                .map(|options| binder.expr(options))
+                .transpose()?
+                .map(|of| of.expr),
+        );
+    }
+    Ok(bound)
 }
 
 fn tokenize(binder: &mut Binder<'_>, given: &mut Arguments<'_>) -> Result<Expr> {

@@ -4,7 +4,7 @@
 use super::conversions::convert;
 use super::signature::{self, resolve};
 use super::syntax::cast;
-use crate::bind::{Binder, Form, Operand};
+use crate::bind::{Binder, Form, Operand, not_allowed};
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{Pattern, Signature, signature};
 use scalar::functions::casts::standard::{FROM_TEXT, read};
@@ -37,6 +37,9 @@ pub(super) fn call(binder: &Binder<'_>, name: &str, mut operands: Vec<Operand>) 
         ("REGEXP_REPLACE", 4, _) => {
             let (function, arguments, result) = resolve(name, &REPLACEMENT, operands, zone)?;
             (Expr::call(function, arguments, result), "leave out the flags")
+        }
+        ("SECURE_CONTEXT", ..) if binder.is_in_formula => {
+            return Err(not_allowed("SECURE_CONTEXT is not allowed in an expression of a table"));
         }
         ("TO_HEX", 1, Some(Type::Int64)) => {
             let number = operands.remove(0).expr;

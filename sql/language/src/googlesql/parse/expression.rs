@@ -2,15 +2,15 @@
 //! and views.
 
 use super::dialect::GoogleSql;
-use super::forms::quoted_unit;
+use super::forms::{self, quoted_unit};
 use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use crate::syntax::aggregates::is_aggregate;
 use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
-    AccessExpr, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visitor,
-    VisitorMut,
+    AccessExpr, BinaryOperator, CastKind, DataType, Expr, FunctionArg, FunctionArgExpr,
+    FunctionArguments, Ident, ObjectName, Query, TableFactor, UnaryOperator, Value as Literal,
+    ValueWithSpan, Visitor, VisitorMut,
 };
 use sqlparser::dialect::{Dialect, Precedence};
 use sqlparser::parser::Parser;
@@ -43,8 +43,33 @@ pub(super) fn in_parentheses(parser: &mut Parser<'_>) -> Result<Expression> {
 }
 
 /// Converts an expression to the form in which a schema stores it.
-pub(crate) fn declared(expr: Expr) -> Expression {
+pub(crate) fn declared(mut expr: Expr) -> Expression {
+    let _: ControlFlow<()> = walk::expressions_mut(&mut expr, |part| {
+        keep_written_zone(part);
+        ControlFlow::Continue(())
+    });
     Expression { columns: columns_of(&expr), text: text(expr) }
+}
+
+/// In a stored `CAST(time AT TIME ZONE zone AS DATE)`, the default time zone overrides the written
+/// one, and keys may depend on that. So a new expression calls `DATE` instead.
+fn keep_written_zone(part: &mut Expr) {
+    let Expr::Cast { kind, expr: time, data_type: DataType::Date, format: None, .. } = &*part
+    else {
+        return;
+    };
+    let mut inner = &**time;
+    while let Expr::Nested(enclosed) = inner {
+        inner = enclosed;
+    }
+    let name = match kind {
+        CastKind::Cast => "DATE",
+        CastKind::SafeCast | CastKind::TryCast => "SAFE.DATE",
+        CastKind::DoubleColon => return,
+    };
+    if let Expr::AtTimeZone { time_zone, .. } = inner {
+        *part = forms::call(name, vec![inner.clone(), (**time_zone).clone()]);
+    }
 }
 
 /// Like [`in_parentheses`], but the expression must always give the same value for the same row.

@@ -114,6 +114,9 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
         }
         return define(parser, DefinePlacement::new(name));
     }
+    if eat_all(parser, "VECTOR INDEX") {
+        return schema::alter_vector_index(parser);
+    }
     let is_search = eat_all(parser, "SEARCH INDEX");
     if is_search || eat(parser, "INDEX") {
         return schema::alter_index(parser, is_search);

@@ -250,6 +250,24 @@ pub(super) fn alter_index(parser: &mut Parser<'_>, is_search: bool) -> Result<As
             Change::SetOptions(Element::Index(name), options::required(parser, &known)?).into()
         );
     }
+    stored_column(parser, name, is_search)
+}
+
+/// Parses what follows `ALTER VECTOR INDEX`.
+pub(super) fn alter_vector_index(parser: &mut Parser<'_>) -> Result<Ast> {
+    let name = Name::parse(parser)?.text;
+    if eat(parser, "REBUILD") {
+        return Ok(Change::RebuildIndex(name).into());
+    }
+    if parser.parse_keyword(Keyword::SET) {
+        let options = options::required(parser, options::OF_VECTOR_INDEX)?;
+        return Ok(Change::SetOptions(Element::Index(name), options).into());
+    }
+    stored_column(parser, name, false)
+}
+
+/// Parses `ADD STORED COLUMN c` or `DROP STORED COLUMN c`. A search index may omit `STORED`.
+fn stored_column(parser: &mut Parser<'_>, name: String, is_search: bool) -> Result<Ast> {
     let is_added = parser.parse_keyword(Keyword::ADD);
     let is_change = is_added || parser.parse_keyword(Keyword::DROP);
     if !is_change || !(eat(parser, "STORED") || is_search) || !parser.parse_keyword(Keyword::COLUMN)

@@ -62,7 +62,10 @@ fn check_unused(table: &Table, column: &Column, catalog: &Catalog) -> Result<()>
     refuse_if(is_in_key, "a change of NOT NULL in a foreign key", "drop the foreign key first")?;
     let mut indexes = table.declared_indexes().map(|index| index.definition());
     let is_indexed = indexes.any(|index| {
-        let is_plain = !index.null_filtered && !index.is_managed && index.search.is_none();
+        let is_plain = !index.null_filtered
+            && !index.is_managed
+            && index.search.is_none()
+            && index.vectors.is_none();
         is_plain && index.key.iter().any(|part| part.column == column.id)
     });
     refuse_if(is_indexed, "a change of NOT NULL in the key of an index", "drop the index first")

@@ -160,16 +160,19 @@ impl Calls<'_> {
         &'i self,
         column: &'i str,
         distance: &'i str,
-    ) -> impl Iterator<Item = &'i VectorIndex> {
-        self.catalog.objects.iter().filter_map(Object::vector_index).filter(move |index| {
+    ) -> impl Iterator<Item = VectorIndex> {
+        self.catalog.vector_indexes().map(|(_, index)| index).filter(move |index| {
             let table = self.catalog.by_id(index.table);
             let indexed =
                 table.and_then(|table| table.definition().column(*index.columns.first()?));
-            let mut options = index.options.iter();
+            let has = |option: &str, expected: &str| {
+                index
+                    .options
+                    .iter()
+                    .any(|(name, value)| name == option && value.eq_ignore_ascii_case(expected))
+            };
             indexed.is_some_and(|own| own.name.eq_ignore_ascii_case(column))
-                && options.any(|(name, value)| {
-                    name == "distance_type" && value.eq_ignore_ascii_case(distance)
-                })
+                && has("distance_type", distance)
         })
     }
 }

@@ -125,6 +125,9 @@ fn column_rules(table: &Table, column: &Column) -> [(bool, Rule); 5] {
 fn index_rules(table: &Table, index: &Index, catalog: &Catalog) -> Vec<(bool, Rule)> {
     let definition = table.definition();
     let is_elsewhere = !index.is_managed && table.name().contains('.') && !index.name.contains('.');
+    if index.vectors.is_some() {
+        return Vec::new();
+    }
     let Some(Search { lists, storing, partition, order, interleaved_in }) = &index.search else {
         let parts: BTreeSet<u32> =
             index.key.iter().chain(&definition.key).map(|part| part.column).collect();

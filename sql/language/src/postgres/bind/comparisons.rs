@@ -43,6 +43,7 @@ static SIGNATURES: LazyLock<Vec<[Slot; 2]>> = LazyLock::new(|| {
         Numeric,
         Uuid,
         Jsonb,
+        Vector,
     ];
     let pairs = own.map(|base| [base; 2]).into_iter().chain([[Float4, Float8], [Float8, Float4]]);
     let exact = pairs.map(|pair| pair.map(|base| Slot::Exactly(base.into())));

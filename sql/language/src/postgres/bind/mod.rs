@@ -335,7 +335,8 @@ impl Dialect for Postgres {
             element,
             None | Some(B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector)
         );
-        if !is_name && (is_of_port || !is_special) {
+        let has_vectors = data_type.element().and_then(Type::base) == Some(B::Vector);
+        if !is_name && (is_of_port || !is_special && !has_vectors) {
             return Ok(value);
         }
         let text = binder

@@ -14,7 +14,9 @@ impl Planner<'_> {
         match &mut change {
             Change::CreateSearchIndex(new) => self.resolve_index(&mut new.index)?,
             Change::CreateVectorIndex(index, _) => self.resolve_index(index)?,
-            Change::SetOptions(Element::Index(name), _) => *name = self.existing(name)?,
+            Change::SetOptions(Element::Index(name), _) | Change::RebuildIndex(name) => {
+                *name = self.existing(name)?
+            }
             Change::RenameTables(pairs) => {
                 for (name, to) in pairs {
                     // A later pair can name a table that an earlier one has made.

@@ -12,7 +12,7 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 
 /// The statements of PostgreSQL that Meridian lacks.
-const ABSENT: &str = "call cluster do import listen load merge notify reassign reindex security";
+const ABSENT: &str = "call cluster do import listen load merge notify reassign security";
 
 /// A statement that only PostgreSQL's dialect has.
 #[derive(Clone)]
@@ -195,6 +195,7 @@ impl Parser<'_> {
             "analyze" | "analyse" => {
                 ("ANALYZE", (self.skip_rest(), Ast::Schema(SchemaCommand::Analyze)).1)
             }
+            "reindex" => ("REINDEX", command(Command::Ddl(self.reindex()?))),
             "vacuum" => ("VACUUM", self.skip_rest()),
             "checkpoint" => ("CHECKPOINT", self.skip_rest()),
             "unlisten" => ("UNLISTEN", self.skip_rest()),

@@ -320,10 +320,10 @@ impl Parser<'_> {
         Ok(Ast::Database(DatabaseCommand::Drop { name, if_exists }))
     }
 
-    /// The functions for random UUIDs exist without their extensions.
+    /// The functions for random UUIDs, and pgvector's type, exist without their extensions.
     fn create_extension(&mut self) -> Result<Ast> {
         self.eat("if not exists");
-        if !matches!(&self.token().text[..], "uuid-ossp" | "pgcrypto") {
+        if !matches!(&self.token().text[..], "uuid-ossp" | "pgcrypto" | "vector") {
             return Err(self.refusal(&format!("the extension {}", self.token().text)));
         }
         self.facts.tag = "CREATE EXTENSION";

@@ -168,7 +168,7 @@ impl Parser<'_> {
                 Ok(Expr::Collate { expr: left.into(), collation: ObjectName::from(self.path()?) })
             }
             _ if self.eat("operator (") => {
-                self.eat("pg_catalog .");
+                _ = self.eat("pg_catalog .") || self.eat("public .");
                 let schema = if self.eat("spanner .") { "spanner." } else { "" };
                 let symbol = format!("{schema}{}", self.take().text);
                 self.expect(")").and_then(|()| self.right_side(left, &symbol, power))

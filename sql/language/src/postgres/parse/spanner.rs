@@ -46,7 +46,7 @@ impl Parser<'_> {
         if self.eat("all") { Ok(Watched::All) } else { self.list(table).map(Watched::Tables) }
     }
 
-    fn stream_options(&mut self) -> Result<NewOptions> {
+    pub(super) fn stream_options(&mut self) -> Result<NewOptions> {
         let option = |parser: &mut Self| {
             let name = parser.word()?;
             parser.expect("=").and_then(|()| parser.option_value()).map(|value| (name, value))
@@ -55,7 +55,7 @@ impl Parser<'_> {
     }
 
     /// `WITH (name = value, …)`, if that comes next.
-    fn options_among(&mut self, known: &str) -> Result<NewOptions> {
+    pub(super) fn options_among(&mut self, known: &str) -> Result<NewOptions> {
         let options = self.clause("with", Self::stream_options)?.unwrap_or_default();
         match options.iter().find(|(name, _)| known.split(", ").all(|own| own != name)) {
             Some((other, _)) => Err(self.refusal(&format!("the option {other}"))),

@@ -60,7 +60,11 @@ impl TypeName {
             if self.is_array { stored.as_element().map(Type::Array) } else { Some(stored) }
         });
         let stored = stored.ok_or_else(|| {
-            Error::unsupported(format!("a column of type {} is not supported", self.declared))
+            let brackets = if self.is_array && self.declared.is_vector() { "[]" } else { "" };
+            Error::unsupported(format!(
+                "a column of type {}{brackets} is not supported",
+                self.declared
+            ))
         })?;
         Ok(ColumnDefinition {
             declared: Some(self.declared),

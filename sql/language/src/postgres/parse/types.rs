@@ -3,12 +3,12 @@
 use super::{Kind, Parser};
 use scalar::Type;
 use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident, ObjectName};
-use tables::postgres::{BaseType, Declared, Modifier, SqlState};
+use tables::postgres::{BaseType, DIMENSIONS_MAX, Declared, Modifier, SqlState};
 use tables::{Error, Result};
 
 /// The types of PostgreSQL that Meridian lacks.
-const ABSENT: &str = "aclitem bit box cid cidr circle daterange int4range int8range jsonpath line lseg macaddr macaddr8 \
-    money numrange path pg_lsn point polygon record refcursor regconfig regoper regoperator regrole tid \
+const ABSENT: &str = "aclitem bit box cid cidr circle daterange halfvec int4range int8range jsonpath line lseg macaddr macaddr8 \
+    money numrange path pg_lsn point polygon record refcursor regconfig regoper regoperator regrole sparsevec tid \
     timetz tsquery tsrange tstzrange tsvector txid_snapshot varbit xid xml";
 /// The longest `varchar(n)`.
 const LENGTH_MAX: i64 = 10_485_760;
@@ -32,8 +32,20 @@ impl TypeName {
     }
 
     pub(crate) fn built_in(self) -> Result<TypeName> {
-        self.own.clone().map_or(Ok(self), |own| {
-            Err(Error::unsupported(format!("type {own} is not supported here")))
+        match &self.own {
+            None => Ok(self),
+            Some(own) => self
+                .as_vector()
+                .ok_or_else(|| Error::unsupported(format!("type {own} is not supported here"))),
+        }
+    }
+
+    /// pgvector's type, if the written name can mean that.
+    pub(crate) fn as_vector(&self) -> Option<TypeName> {
+        matches!(self.own.as_deref(), Some("vector" | "public.vector")).then(|| TypeName {
+            declared: BaseType::Vector.into(),
+            own: None,
+            ..*self
         })
     }
 
@@ -94,11 +106,15 @@ impl TypeName {
 
 impl Parser<'_> {
     pub(super) fn type_name(&mut self) -> Result<TypeName> {
+        // pgvector's type lies in `public`. Without its dimensions, the name may mean an enum.
+        self.at += 2 * usize::from(self.is("public . vector ("));
+        let is_open = self.token().text == "vector" && self.word_at(1) != "(";
         let (start, is_qualified) =
             (self.at, self.word_at(1) == "." && self.token().text != "pg_catalog");
         let (declared, own) = match self.base_type(false) {
             found
                 if is_qualified
+                    || is_open
                     || found
                         .as_ref()
                         .is_err_and(|error| error.state() == SqlState::UndefinedObject) =>
@@ -192,6 +208,18 @@ fn modifier(base: BaseType, numbers: &[i64]) -> Result<Option<Modifier>> {
     Ok(Some(match (base, numbers) {
         (_, []) => return Ok(None),
         (B::Varchar | B::Bpchar, &[length @ 1..=LENGTH_MAX]) => Modifier::Length(length as u32),
+        (B::Vector, &[count]) if (1..=DIMENSIONS_MAX as i64).contains(&count) => {
+            Modifier::Dimensions(count as u16)
+        }
+        (B::Vector, &[count]) => {
+            let bound = if count < 1 {
+                "must be at least 1".into()
+            } else {
+                format!("cannot exceed {DIMENSIONS_MAX}")
+            };
+            return Err(SqlState::InvalidParameterValue
+                .error(format!("dimensions for type vector {bound}")));
+        }
         (B::Numeric, &[precision @ 1..=1_000]) => Modifier::Digits(precision as u16, 0),
         (B::Numeric, &[precision @ 1..=1_000, scale @ -1_000..=1_000]) => {
             Modifier::Digits(precision as u16, scale as i16)

@@ -1,7 +1,7 @@
 //! Array functions, as specified in the GoogleSQL documentation.
 
 mod nested;
-pub(crate) mod vectors;
+pub mod vectors;
 
 pub use nested::CHANGE_ARRAY;
 pub use vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
@@ -276,6 +276,7 @@ fn size(of: &Datum) -> usize {
         | Datum::Timestamp(_)
         | Datum::Time(_) => 8,
         Datum::Fixed { .. } => 24,
+        Datum::Floats(floats) => 8 + size_of_val(&**floats),
         Datum::Decimal(number) => 8 + number.size(),
         Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
         Datum::String(text) | Datum::Json(text) => 8 + text.len(),

@@ -196,6 +196,7 @@ pub(crate) fn json_of(value: &Datum, of: &Type, wide_as_text: bool) -> Result<Js
             Json::String(format!("{text}Z"))
         }
         Datum::Json(_) => read(value)?,
+        Datum::Floats(floats) => json_of(&Datum::of_floats(floats), of, wide_as_text)?,
         Datum::Fixed { .. } | Datum::Decimal(_) | Datum::Time(_) => Json::String(value.to_string()),
         Datum::Array(elements) => {
             let element = of.element().unwrap_or(of);

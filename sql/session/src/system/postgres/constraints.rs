@@ -7,6 +7,7 @@ use scalar::Datum;
 use scalar::postgres::strings::quote_ident;
 use tables::catalog::clauses::{Deferral, IndexPart, Shape};
 use tables::catalog::{ForeignKey, Phase, Table};
+use tables::internal::{Options, Vectors};
 use tables::postgres::{Declared, default_name, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -37,9 +38,20 @@ pub(super) struct Index {
     has_equal_nulls: bool,
     pub is_primary: bool,
     is_constraint: bool,
+    /// The clauses of an index of pgvector, and its options.
+    pub vectors: Option<(Vectors, Options)>,
 }
 
 impl Index {
+    pub(super) fn method(&self) -> &'static str {
+        self.vectors.as_ref().map_or("btree", |(vectors, _)| vectors.method.name())
+    }
+
+    /// The storage parameters.
+    pub(super) fn options(&self) -> impl Iterator<Item = &(String, String)> {
+        self.vectors.iter().flat_map(|(_, options)| options)
+    }
+
     pub(super) fn positions(&self) -> impl Iterator<Item = usize> {
         self.key.iter().map(|(position, _)| *position).chain(self.included.iter().copied())
     }
@@ -72,12 +84,16 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
             has_equal_nulls: false,
             is_primary: true,
             is_constraint: true,
+            vectors: None,
         });
     }
     for index in
         table.declared_indexes().filter(|index| index.is_public()).map(|index| index.definition())
     {
-        if index.search.is_none() && (!index.is_managed || index.is_constraint) {
+        if index.search.is_none()
+            && index.as_scann(table.id()).is_none()
+            && (!index.is_managed || index.is_constraint)
+        {
             let key = index
                 .key
                 .iter()
@@ -95,6 +111,7 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
                 has_equal_nulls: index.unique && !index.null_filtered && !index.is_constraint,
                 is_primary: index.is_primary,
                 is_constraint: index.is_constraint,
+                vectors: index.vectors.clone().map(|vectors| (vectors, index.options.clone())),
             });
         }
     }
@@ -124,7 +141,8 @@ fn index_texts(
         if let Some(text) = part.expression.as_ref().map(printed) {
             *column = if texts::is_call(&text) { text } else { format!("({text})") };
         }
-        key.push(column.clone() + &part.clauses(*descends));
+        let class = index.vectors.as_ref().map(|(vectors, _)| format!(" {}", vectors.class()));
+        key.push(column.clone() + &class.unwrap_or_else(|| part.clauses(*descends)));
     }
     let (unique, name) =
         (if index.is_unique { "UNIQUE " } else { "" }, quote_ident(short(&index.name)));
@@ -132,9 +150,14 @@ fn index_texts(
         if is_pretty { quote_path(&source.shown(table.name())) } else { qualified(table.name()) };
     let predicate = index.shape.predicate.as_ref().map(printed);
     let mut text = format!(
-        "CREATE {unique}INDEX {name} ON {on} USING btree ({}){}",
+        "CREATE {unique}INDEX {name} ON {on} USING {} ({}){}",
+        index.method(),
         key.join(", "),
         included(table, index)
+    );
+    let options = index.options().map(|(name, value)| format!("{name}='{value}'"));
+    text.extend(
+        options.reduce(|all, next| format!("{all}, {next}")).map(|all| format!(" WITH ({all})")),
     );
     text.extend(index.has_equal_nulls.then_some(" NULLS NOT DISTINCT"));
     text.extend(predicate.as_ref().map(|predicate| format!(" WHERE {predicate}")));
@@ -161,11 +184,12 @@ fn index_row(source: &Source<'_>, table: &Table, index: &Index) -> Vec<Datum> {
     };
     let (collations, classes) = (
         list(bases().map(server::collation)),
-        list(
-            bases()
-                .zip(parts)
-                .map(|(base, part)| server::operator_class(base, part.class.as_deref())),
-        ),
+        list(bases().zip(parts).map(|(base, part)| {
+            server::operator_class(
+                base,
+                index.vectors.as_ref().map(|(of, _)| of.class()).or(part.class.as_deref()),
+            )
+        })),
     );
     // The two bits mean DESC and NULLS FIRST.
     let options = list(index.key.iter().zip(parts).map(|((_, descends), part)| {

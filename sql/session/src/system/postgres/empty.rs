@@ -9,8 +9,6 @@ pub(super) const TABLES: &[(&str, &str)] = &[
     ("pg_default_acl", "oid oid, defaclrole oid, defaclnamespace oid, defaclobjtype char, defaclacl text[]"),
     ("pg_event_trigger", "oid oid, evtname name, evtevent name, evtowner oid, evtfoid oid, evtenabled char,
         evttags text[]"),
-    ("pg_extension", "oid oid, extname name, extowner oid, extnamespace oid, extrelocatable bool,
-        extversion text, extconfig oid[], extcondition text[]"),
     ("pg_foreign_data_wrapper", "oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[], fdwoptions text[]"),
     ("pg_foreign_server", "oid oid, srvname name, srvowner oid, srvfdw oid, srvtype text, srvversion text,
         srvacl text[], srvoptions text[]"),

@@ -24,7 +24,7 @@ pub(super) const TABLES: &[Declaration] = &[
         relhasindex bool, relisshared bool=f, relpersistence char, relkind char, relnatts int2, relchecks int2,
         relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
         relispopulated bool, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
-        relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text,
+        relacl text[]=, reloptions text[], relpartbound text=, *qualified text, *definition text,
         *spanner_parent name, *spanner_on_delete varchar, *spanner_interleave varchar, *spanner_ttl varchar", classes),
     ("pg_attribute", "attrelid oid, attname name, atttypid oid, attstattarget int4=-1, attlen int2, attnum int2, attndims int4,
         attcacheoff int4=-1, atttypmod int4, attbyval bool=f, attalign char=i, attstorage char, attcompression char='',
@@ -184,21 +184,36 @@ struct Class<'c> {
     has_triggers: bool,
     definition: Option<String>,
     table: Option<&'c Table>,
+    index: Option<&'c super::constraints::Index>,
 }
 
 impl Class<'_> {
     fn row(self, source: &Source<'_>) -> Vec<Datum> {
-        let Class { oid, name, kind, columns, checks, has_index, has_triggers, definition, table } =
-            self;
+        let Class {
+            oid,
+            name,
+            kind,
+            columns,
+            checks,
+            has_index,
+            has_triggers,
+            definition,
+            table,
+            index,
+        } = self;
         let system = server::SCHEMAS
             .iter()
             .find(|(_, schema)| name.split_once('.').is_some_and(|(own, _)| own == *schema));
         let namespace = system.map_or_else(|| source.namespace(name), |(oid, _)| *oid);
         let method = server::METHODS
             .iter()
-            .find(|(_, _, used_by)| *used_by == kind.replace('m', "r"))
+            .find(|(_, method, used_by)| {
+                index.map_or(*used_by == kind.replace('m', "r"), |of| of.method() == *method)
+            })
             .map_or(0, |(oid, ..)| *oid);
         let definition = definition.map(|query| format!(" {query};"));
+        let options = index.into_iter().flat_map(|index| index.options());
+        let options = Vec::from_iter(options.map(|(name, value)| format!("{name}={value}")));
         let own = row![
             oid,
             short(name),
@@ -213,6 +228,7 @@ impl Class<'_> {
             table
                 .and_then(|table| table.definition().materialized)
                 .is_none_or(|view| view.is_populated),
+            if options.is_empty() { Datum::Null } else { super::list(options) },
             qualified(name),
             definition
         ];
@@ -254,6 +270,7 @@ fn classes(source: &Source<'_>) -> Rows {
                 has_triggers,
                 definition: source.view_of(table).and_then(|view| source.query(view)),
                 table: Some(table),
+                index: None,
             }
             .row(source),
         );
@@ -263,6 +280,7 @@ fn classes(source: &Source<'_>) -> Rows {
                 name: &index.name,
                 kind: "i",
                 columns: index.key.len(),
+                index: Some(index),
                 ..Class::default()
             }
             .row(source)

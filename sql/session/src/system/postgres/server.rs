@@ -17,8 +17,11 @@ use tables::postgres::quote_path;
 pub(super) const PUBLIC_OID: i64 = 2_200;
 pub(super) const SCHEMAS: [(i64, &str); 3] =
     [(11, CATALOG), (PUBLIC_OID, PUBLIC), (13_000, "information_schema")];
-/// The access methods, each with the `relkind` that uses it.
-pub(super) const METHODS: [(i64, &str, &str); 2] = [(2, "heap", "r"), (403, "btree", "i")];
+/// The access methods, each with the `relkind` that uses it. The first of a kind is its default.
+pub(super) const METHODS: [(i64, &str, &str); 4] =
+    [(2, "heap", "r"), (403, "btree", "i"), (9_002, "hnsw", "i"), (9_003, "ivfflat", "i")];
+/// pgvector's client for psycopg needs this type in the catalog, although no value has it.
+const BIT_OIDS: [u32; 2] = [1_560, 1_561];
 
 pub(super) const TABLES: &[Declaration] = &[
     ("pg_namespace", "oid oid, nspname name, nspowner oid=10, nspacl text[]", namespaces),
@@ -57,8 +60,17 @@ pub(super) const TABLES: &[Declaration] = &[
     }),
     ("pg_cursors", "name text, statement text", |source| named(source, |named| named.cursors)),
     ("pg_prepared_statements", "name text, statement text", |source| named(source, |named| named.statements)),
-    ("pg_available_extensions", "name name, default_version text=, installed_version text=, comment text=", |_| vec![row!["pgcrypto"], row!["uuid-ossp"]]),
+    ("pg_extension", "oid oid, extname name, extowner oid=10, extnamespace oid=11, extrelocatable bool=t,
+        extversion text=0.8.1, extconfig oid[]=, extcondition text[]=", extensions),
+    ("pg_available_extensions", "name name, default_version text=, installed_version text=, comment text=", |_| vec![row!["pgcrypto"], row!["uuid-ossp"], row!["vector"]]),
 ];
+
+/// `pg_dump` then creates the extension, which PostgreSQL needs for a column of vectors.
+fn extensions(source: &Source<'_>) -> Rows {
+    let mut columns = source.catalog.tables().flat_map(|table| table.columns());
+    let has_vectors = columns.any(|column| column.declared.is_some_and(|of| of.is_vector()));
+    Vec::from_iter(has_vectors.then(|| row![FIRST_OID, "vector"]))
+}
 
 fn named(source: &Source<'_>, of_kind: fn(Named) -> Vec<(String, Arc<str>)>) -> Rows {
     let all = source.connection.iter().flat_map(|state| of_kind(state.named()));
@@ -74,22 +86,25 @@ pub(super) fn collation(base: BaseType) -> i64 {
     }
 }
 
-/// The operator classes that are no default. They order texts by their bytes, as all others do.
-const PATTERN_CLASSES: [(&str, BaseType); 3] = [
+/// The operator classes that are no default. Those for texts order them by their bytes, as all do.
+const NAMED_CLASSES: [(&str, BaseType); 6] = [
     ("text_pattern_ops", BaseType::Text),
     ("varchar_pattern_ops", BaseType::Varchar),
     ("bpchar_pattern_ops", BaseType::Bpchar),
+    ("vector_cosine_ops", BaseType::Vector),
+    ("vector_ip_ops", BaseType::Vector),
+    ("vector_l2_ops", BaseType::Vector),
 ];
 
 pub(super) fn operator_class(base: BaseType, name: Option<&str>) -> i64 {
-    let named = PATTERN_CLASSES.iter().position(|(known, _)| Some(*known) == name);
+    let named = NAMED_CLASSES.iter().position(|(known, _)| Some(*known) == name);
     5_000 + named.map_or(i64::from(base.facts().oid), |place| place as i64)
 }
 
 fn operator_classes(_: &Source<'_>) -> Rows {
     let defaults =
         BaseType::ALL.iter().map(|base| (format!("{}_ops", base.facts().name), *base, true));
-    let all = defaults.chain(PATTERN_CLASSES.map(|(name, base)| (name.to_owned(), base, false)));
+    let all = defaults.chain(NAMED_CLASSES.map(|(name, base)| (name.to_owned(), base, false)));
     all.map(|(name, base, is_default)| {
         row![operator_class(base, Some(&name)), name, i64::from(base.facts().oid), is_default]
     })
@@ -232,6 +247,7 @@ fn types(source: &Source<'_>) -> Rows {
             category,
         }
     }));
+    all.push(Listed { name: "bit", base: None, oids: BIT_OIDS, length: -1, category: 'V' });
     all.push(Listed { name: "record", base: None, oids: RECORD_OIDS, length: -1, category: 'P' });
     all.extend(source.catalog.objects.iter().filter_map(|object| {
         let own = scalar::Type::from(object.declared()?);

@@ -115,7 +115,8 @@ impl Change {
     /// Whether programs below level 8 would overlook a part of the change.
     pub(crate) fn needs_level_8(&self) -> bool {
         let is_new = |column: &ColumnDefinition| {
-            column.has_collation_c || column.declared.is_none() && column.data_type.holds_time()
+            column.has_collation_c
+                || column.declared.map_or(column.data_type.holds_time(), |of| of.is_vector())
         };
         match self {
             Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
@@ -123,6 +124,8 @@ impl Change {
             }
             Change::CreateTable(table) => table.columns.iter().any(is_new),
             Change::CreateGraph { graph, .. } => graph.needs_level_8(),
+            Change::CreateIndex(index) => index.clauses.vectors.is_some(),
+            Change::RebuildIndex(_) => true,
             _ => false,
         }
     }

@@ -95,9 +95,19 @@ impl Draft<'_> {
             return Err(SqlState::DatatypeMismatch
                 .error(format!("column \"{name}\" has a sequence, so it must be an integer")));
         }
-        if is_key || table.indexes.iter().flat_map(|index| &index.key).any(|part| part.column == id)
-        {
+        let column = &table.columns[position];
+        let keyed =
+            || table.indexes.iter().filter(|index| index.key.iter().any(|part| part.column == id));
+        if is_key || keyed().any(|index| index.vectors.is_none()) {
             check_ordered("an index", name, column)?;
+        } else if keyed().next().is_some() {
+            crate::change::vectors::check_indexable(column)?;
+            // Only new keys leave the old centroids behind.
+            if !self.stands_alone(table) {
+                return Err(Error::unsupported(
+                    "a new type for indexed vectors of interleaved tables is not supported",
+                ));
+            }
         }
         // Such a check has judged each row in the time zone of its writer.
         let judged = table.checks.iter().filter(|check| {

@@ -1,7 +1,7 @@
 //! Writes the rows of a frozen table in their new form (G30). Constraints are checked afterwards.
 
 use super::{Keyed, Writer, check_ungenerated, exists, generate};
-use crate::catalog::Table;
+use crate::catalog::{Table, TableIndex};
 use crate::error::Result;
 use crate::value::Row;
 use crate::write::stamped;
@@ -41,6 +41,13 @@ impl Writer<'_> {
                 return Err(exists(table, &row));
             }
             self.entries.change(table, &key, None, Some(&row))?;
+            // `unindex` has left the entries of vector indexes, which only their locators name.
+            for (position, index) in table.indexes().iter().enumerate() {
+                let has_kept = |own: &TableIndex| own.path().id() == index.path().id();
+                if index.is_vector() && old.indexes().iter().any(has_kept) {
+                    self.entries.fill(table, position, &key, &row)?;
+                }
+            }
             stamped::put(self.txn, table, table.path(), key, table.encode_row(&row)?, Columns::ALL);
         }
         Ok(())
