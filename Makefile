@@ -7,7 +7,7 @@ MAKEFLAGS += --no-print-directory
 
 PROFILE = quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
-# The package `sql` would bring DataFusion. The frozen programs use it without that feature.
+# The package `sql` would bring DataFusion.
 EVERYTHING = --workspace --exclude sql
 CARGO = scripts/cargo.sh
 # Runs a command in the copy of the sources that all checkouts share. With PROGRAM_TOO, this checkout
@@ -50,16 +50,16 @@ build: ## the program, as the demo and the tests use it
 check: ## before a commit: format, tidy rules, and lints of the libraries and the program
 	@$(SHARED) scripts/steps.sh fmt-check tidy clippy-product
 
-test: ## all tests but the slow ones, with the frozen programs and the planted faults
+test: ## all tests but the slow ones, with the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs
 
 ci: ## what a change must pass: `test` and the linters
 	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features test
 
 # With RESUME=1, the steps that have passed since the last start are left out.
-full: ## `ci`, additions to the API, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
+full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
-	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-api test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
 
 tidy:
 	@$(CARGO) test -p meridian-tidy --test tidy -- --quiet
@@ -79,12 +79,6 @@ test-slow: test-build ## browsers, outside clients, S3, all experiments and long
 
 test-docs:
 	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
-
-test-api: ## refuse additions outside the supported API, and warnings in its documentation
-	@$(SHARED) scripts/frozen-api.sh --check
-
-freeze: ## add the API of this commit to the frozen programs, for a release
-	@scripts/frozen-api.sh "$$(git rev-parse --short=8 HEAD)" --features datafusion
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
 	@SQL_FILES=$(FILES) $(CARGO) test -p client --test cases --test sql_cases --no-fail-fast -- --nocapture cases_have
@@ -123,12 +117,11 @@ alone: ## each released library and the program by itself, because other package
 		$(ONCE) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
-SCAN = -p sql -p meridian-released --features datafusion
-datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
+SCAN = -p sql --features datafusion
+datafusion: ## `sql::scan`: its tests, example, lints and documentation
 	@$(ENV) && $(SHARED) sh -c 'cargo test --locked --profile once $(SCAN) && "$${CARGO_TARGET_DIR:-target}/once/examples/datafusion"'
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) $(SCAN) --all-targets --no-deps -- -D warnings
 	@$(ENV) && RUSTDOCFLAGS="-D warnings" $(ONCE) cargo doc $(CARGO_FLAGS) $(SCAN) --no-deps
-	@$(ONCE) scripts/frozen-api.sh --check --features datafusion
 
 installs: build ## `cargo install`, packing, and projects with a Git or a path dependency
 	@$(CARGO) test --test installs

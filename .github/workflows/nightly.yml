@@ -15,8 +15,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # A test reads the subjects of the commits.
-          fetch-depth: 0
           persist-credentials: false
       - name: Install Rust
         run: |

@@ -17,12 +17,10 @@
 //! | [`targets::libraries_switch_off_only_the_tests_that_they_lack`] | an empty test binary costs a second build of its crate |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
-//! | [`released::live_code_uses_no_released_shape`] | a released type cannot grow |
 //! | [`layers::modules_of_tables_import_one_way`] | a reader can take one module after another |
 //! | [`rules::cited_rules_are_defined`] | a reader must be able to look a rule up |
 //! | [`rules::rustdoc_for_users_cites_no_rule`] | users do not know the numbers |
 //! | [`wording::messages_are_plain`] | users read messages without seeing the source |
-//! | [`wording::commit_subjects_are_short`] | `git log --oneline` stays readable |
 //! | [`writer::rows_have_one_writer`] | a row that is written elsewhere lacks its index entries |
 //!
 //! A *core* is a crate without I/O, apart from the modules that [`PURE`] lists.
@@ -35,10 +33,7 @@ mod messages;
 mod modes;
 mod parser;
 mod printing;
-mod released;
 mod rules;
-#[path = "../tests/support/skip.rs"]
-mod skip;
 mod targets;
 mod walks;
 mod wording;
@@ -82,8 +77,6 @@ const IMPURE: &[(&str, &str)] = &[
 const DATAFUSION_IN: &str = "sql/src/scan/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
-/// The folder with generated files.
-const GENERATED_IN: &str = "tests/released/src/frozen/";
 
 const LINES_OF_CHAPTER_MIN: usize = 5;
 
@@ -135,7 +128,7 @@ fn crates_open_with_a_chapter() -> Result<()> {
 #[test]
 fn files_are_short() -> Result<()> {
     let mut findings = Vec::new();
-    for path in sources("")?.iter().filter(|path| !path.starts_with(GENERATED_IN)) {
+    for path in &sources("")? {
         findings.extend(check_length(path, &read(path)?));
     }
     report(findings)

@@ -29,7 +29,7 @@ fn trees_are_walked_through_the_adapter() -> Result<()> {
 }
 
 fn check_walks(path: &str, text: &str) -> Vec<String> {
-    if !text.contains("sqlparser::") || path.contains("/frozen/") {
+    if !text.contains("sqlparser::") {
         return Vec::new();
     }
     let has_walk = |line: &str| {

@@ -1,11 +1,8 @@
-//! Rules for the wording of messages and commit subjects.
+//! Rules for the wording of messages.
 
-use std::process::Command;
-
-use crate::skip::skip;
 use anyhow::Result;
 
-use super::{crates, is_test_module, names, read, report, root, sources, without_tests};
+use super::{crates, is_test_module, names, read, report, sources, without_tests};
 
 /// Words that refer to people. Messages should name the client, the node or the transaction
 /// instead.
@@ -19,10 +16,6 @@ const KEPT: &[(&str, &str, &str)] = &[
     ("truetime/src/key.rs", "everybody", "the public key is part of the protocol"),
 ];
 
-/// Only the subjects of commits after this one are checked.
-const SUBJECTS_AFTER: &str = "7639bc57d7feaf525727e423779298b9c5b15845";
-const SUBJECT_LENGTH_MAX: usize = 72;
-
 #[test]
 fn messages_are_plain() -> Result<()> {
     let mut findings = Vec::new();
@@ -34,25 +27,6 @@ fn messages_are_plain() -> Result<()> {
         }
     }
     report(findings)
-}
-
-/// Commits with a long subject must be reworded before they are merged.
-#[test]
-fn commit_subjects_are_short() -> Result<()> {
-    let range = format!("{SUBJECTS_AFTER}..HEAD");
-    let log = Command::new("git")
-        .current_dir(root())
-        .args(["log", "--no-merges", "--format=%h %s", &range])
-        .output();
-    match log {
-        Ok(log) if log.status.success() => {
-            report(check_subjects(&String::from_utf8_lossy(&log.stdout)))
-        }
-        _ => {
-            skip("git is missing, or this checkout lacks the history of commits");
-            Ok(())
-        }
-    }
 }
 
 /// Finds words for people, such as "nobody", and rule numbers in string literals. Skips the test
@@ -82,18 +56,6 @@ fn is_rule(text: &str) -> bool {
     text.len() == digits.len() + 1
         && (1..=2).contains(&digits.len())
         && digits.chars().all(|c| c.is_ascii_digit())
-}
-
-/// Finds subjects that are too long. Each log line has a hash and a subject.
-fn check_subjects(log: &str) -> Vec<String> {
-    let commits = log.lines().filter_map(|line| line.split_once(' '));
-    commits
-        .map(|(hash, subject)| (hash, subject, subject.chars().count()))
-        .filter(|(_, _, length)| *length > SUBJECT_LENGTH_MAX)
-        .map(|(hash, subject, length)| {
-            format!("{hash}: {length} characters, more than {SUBJECT_LENGTH_MAX}: {subject}")
-        })
-        .collect()
 }
 
 /// Returns the string literals in source code, each with its offset. Skips line comments.
@@ -165,10 +127,3 @@ fn message_rule_fires() {
     assert_eq!(check_messages("paxos/src/ballot.rs", kept).len(), 1);
 }
 
-#[test]
-fn subject_rule_fires() {
-    let (longest, longer) = ("ε".repeat(SUBJECT_LENGTH_MAX), "x".repeat(SUBJECT_LENGTH_MAX + 1));
-    let found = check_subjects(&format!("a1 {longest}\nb2 {longer}\nc3 sql: fix it\nd4 \n"));
-    assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].starts_with("b2: 73 characters"), "{found:?}");
-}

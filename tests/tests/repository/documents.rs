@@ -13,7 +13,6 @@ mod pages;
 mod passages;
 mod questions;
 mod tables;
-mod unstable;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

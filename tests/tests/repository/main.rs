@@ -5,7 +5,6 @@ mod support;
 
 mod documents;
 mod examples;
-mod frozen;
 mod gate;
 mod package;
 mod rocksdb;

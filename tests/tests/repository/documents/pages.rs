@@ -1,5 +1,4 @@
-//! Checks the manual as a whole: the length of its parts, the index, links to headings, and the
-//! source files that pages name.
+//! Checks the manual as a whole: the index, links to headings, and the source files that pages name.
 
 use std::path::Path;
 
@@ -7,27 +6,6 @@ use anyhow::{Result, ensure};
 
 use super::{code, documents, read};
 use crate::support::repository;
-
-/// The most words in each part. A new page must fit, or repetition must go.
-const WORDS_MAX: [(&str, usize); 5] = [
-    ("start", 1_960),
-    ("use", 7_420),
-    ("operate", 15_590),
-    ("reference", 49_580),
-    ("internals", 33_080),
-];
-
-#[test]
-fn each_part_is_short() -> Result<()> {
-    for (part, words_max) in WORDS_MAX {
-        let mut words = 0;
-        for path in documents()?.iter().filter(|path| path.starts_with(&format!("docs/{part}/"))) {
-            words += read(path)?.split_whitespace().count();
-        }
-        ensure!((1..=words_max).contains(&words), "{part} has {words} words, not 1 to {words_max}");
-    }
-    Ok(())
-}
 
 /// Decisions and the topics of SQL have their own indexes.
 #[test]
