@@ -4,11 +4,15 @@
 # The first build compiles RocksDB and the crates with all optimisations; the caches below make later
 # ones short. `--build-arg PROFILE=quick` takes a third of that, and is good enough to try things.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 # bindgen reads RocksDB's header through libclang.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libclang-dev \
     && rm -rf /var/lib/apt/lists/*
+# Debian 12 has GCC 12. A binary that is built here runs on Debian 12 and later.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY scripts/conda.sh scripts/install-gcc.sh /opt/scripts/
+RUN MERIDIAN_CACHE=/opt /opt/scripts/install-gcc.sh /usr/local/bin
 WORKDIR /source
 COPY . .
 ARG PROFILE=release

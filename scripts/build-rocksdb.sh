@@ -11,7 +11,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-RECIPE=2            # raise it when a change to this script must rebuild the library
+RECIPE=3            # raise it when a change to this script must rebuild the library
 LEVEL=${ROCKSDB_LEVEL:-quick}
 case "$LEVEL" in
     quick) HOT=-O1 COLD=-O0 ;;
@@ -160,6 +160,10 @@ while ((running > 0)); do finish_one; done
 
 mkdir "$TMP/out"
 ar crs "$TMP/out/librocksdb.a" "$TMP"/*.o
+# The linker searches this folder first, so programs get the compiler's C++ library statically too.
+# They then run on machines that have an older one.
+CXX_LIBRARY=$("$CXX" -print-file-name=libstdc++.a)
+if [ -f "$CXX_LIBRARY" ]; then cp "$CXX_LIBRARY" "$TMP/out"; fi
 touch "$TMP/out/.done"
 # If two builds run at the same time, the first result is kept.
 [ -e "$OUT" ] || mv "$TMP/out" "$OUT"

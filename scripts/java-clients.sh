@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs Google's client for Java, JDBC, Hibernate, Flyway and Beam against Meridian. Needs Java 17 and Maven.
+# Runs Google's client for Java, JDBC, Hibernate, Flyway and Beam against Meridian. Needs Java 25 and Maven 3.10.
 # Usage: java-clients.sh PATH/TO/meridian [OPTION of JUnit's console, such as --include-classname='.*BeamTest'…]
 set -euo pipefail
 

@@ -10,8 +10,8 @@ umask 022
 binary=$(realpath "$1") out=$2
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 level=${PACKAGE_LEVEL:-9}
-if [[ $("$binary" --version) == *'features: plants'* || $(ldd "$binary") == *librocksdb* ]]; then
-    echo "package: $1 can plant faults, or needs a shared RocksDB; use the binary of 'make release'" >&2
+if [[ $("$binary" --version) == *'features: plants'* || $(ldd "$binary") =~ librocksdb|libstdc ]]; then
+    echo "package: $1 can plant faults, or needs a shared RocksDB or C++ library; use the binary of 'make release'" >&2
     exit 1
 fi
 version=$("$binary" --version | awk 'NR == 1 { print $2 }')

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs missing build tools. Needs Rust (rustup), a C and C++ compiler, make, and a network
+# Installs missing build tools. Needs Rust 1.100 (rustup), GCC 16, make, and a network
 # connection for the first run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -12,7 +12,10 @@ CACHE=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}
 
 command -v cargo >/dev/null || die "cargo is not on the path: install Rust from https://rustup.rs"
 if ! command -v cc >/dev/null || ! command -v c++ >/dev/null; then
-    die "no C or C++ compiler: install gcc and g++ (Debian: build-essential)"
+    die "no C or C++ compiler: install GCC 16"
+fi
+if ! c++ -fsyntax-only -x c++ - 2>/dev/null <<<$'#if !__clang__ && __GNUC__ < 16\n#error\n#endif'; then
+    die "c++ is GCC $(c++ -dumpversion): install GCC 16 or newer, and put it first on the path"
 fi
 
 # bindgen reads the C header of RocksDB through libclang. It searches the folders below, among

@@ -15,11 +15,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          # `make upgrade` builds the previous release.
+          fetch-depth: 0
           persist-credentials: false
-      - name: Install Rust
-        run: |
-          version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-          rustup toolchain install "$version" --profile minimal --component clippy,rustfmt
-          rustup default "$version"
+      - uses: ./.github/actions/toolchains
       # The images and some tests of disks need root.
       - run: sudo --preserve-env env "PATH=$PATH" make full

@@ -126,4 +126,3 @@ fn message_rule_fires() {
     assert_eq!(check_messages("paxos/src/configuration.rs", kept), [""; 0]);
     assert_eq!(check_messages("paxos/src/ballot.rs", kept).len(), 1);
 }
-

@@ -2,10 +2,8 @@
 
 use crate::support::skip::skip;
 use crate::support::{binary, repository, run};
-use std::fs::File;
-use std::io::Read;
+use std::fs;
 use std::process::Command;
-use std::time::{Duration, UNIX_EPOCH};
 
 #[test]
 fn the_version_names_the_commit_and_the_newest_level() {
@@ -30,26 +28,27 @@ fn a_binary_with_planted_faults_is_not_packed() {
 }
 
 #[test]
-fn pruning_removes_the_oldest_programs_and_keeps_dependencies() {
+fn pruning_removes_the_products_of_the_workspace_and_keeps_dependencies() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    // Files of 1 MB, from the oldest to the newest.
-    let files = ["deps/libarrow-1.rlib", "deps/all-1", "incremental/sql-1", "deps/all-2"];
-    for (age, name) in files.into_iter().enumerate() {
-        let path = folder.path().join(name);
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect(name);
-        let mut file = File::create(path).expect(name);
-        // Random bytes, because some file systems compress files.
-        let mut bytes = File::open("/dev/urandom").expect("random bytes").take(1 << 20);
-        std::io::copy(&mut bytes, &mut file).expect(name);
-        file.set_modified(UNIX_EPOCH + Duration::from_secs(age as u64)).expect(name);
-        file.sync_all().expect(name);
+    let member = "[workspace]\n[dependencies]\noutside.path = '../outside'\n\
+                  [profile.quick]\ninherits = 'dev'";
+    for (name, rest) in [("member", member), ("outside", "")] {
+        let package = folder.path().join(name);
+        fs::create_dir_all(package.join("src")).expect(name);
+        let manifest = format!("[package]\nname = '{name}'\nedition = '2024'\n{rest}");
+        fs::write(package.join("Cargo.toml"), manifest).expect(name);
+        fs::write(package.join("src/lib.rs"), "").expect(name);
     }
-    let left_at = |megabytes: &str| {
-        let mut prune = Command::new(repository().join("scripts/prune.sh"));
-        run(prune.arg(folder.path()).arg(megabytes)).ok();
-        files.map(|name| folder.path().join(name).exists())
+    let in_member = |command: &mut Command| {
+        run(command.current_dir(folder.path().join("member")).env_remove("CARGO_TARGET_DIR"))
     };
-    assert_eq!(left_at("5"), [true, true, true, true]);
-    assert_eq!(left_at("3"), [true, false, false, true]);
-    assert_eq!(left_at("0"), [true, false, false, false]);
+    let compiled_after_pruning = |megabytes: &str| {
+        in_member(Command::new(repository().join("scripts/prune.sh")).arg(megabytes)).ok();
+        let built = in_member(Command::new("cargo").args(["build", "--profile", "quick"]));
+        assert_eq!(built.code, Some(0), "{built:?}");
+        ["member", "outside"].map(|name| built.stderr.contains(&format!(" {name} v0")))
+    };
+    assert_eq!(compiled_after_pruning("0"), [true, true]);
+    assert_eq!(compiled_after_pruning("1000"), [false, false]);
+    assert_eq!(compiled_after_pruning("0"), [true, false]);
 }

@@ -292,18 +292,15 @@ pub fn meridian() -> Command {
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| {
-        if let Some(given) = env::var_os("MERIDIAN_BINARY") {
-            return given.into();
-        }
-        let built = folder_of_builds().join("meridian");
-        assert!(built.exists(), "{} is missing: run `make build`", built.display());
-        built
+        env::var_os("MERIDIAN_BINARY")
+            .map_or_else(|| folder_of_builds().join("meridian"), PathBuf::from)
     })
 }
 
-/// The folder in which cargo built this test, `target/PROFILE`.
+/// The folder that holds the program and the examples, `target/PROFILE`. Cargo keeps the tests
+/// somewhere below it, at a depth that changes between its releases.
 pub fn folder_of_builds() -> PathBuf {
-    // The test's path is `target/PROFILE/deps/this-test`.
     let test = env::current_exe().expect("a test has a path");
-    test.ancestors().nth(2).expect("tests are in target/PROFILE/deps").to_owned()
+    let folder = test.ancestors().find(|folder| folder.join("meridian").is_file());
+    folder.expect("the program is missing: run `make build`").to_owned()
 }
