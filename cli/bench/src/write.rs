@@ -11,7 +11,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::clock::Clocks;
 use meridian_command::data::refused;
 use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, ctrl_c};
+use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::{Counts, Opened, Tls, connect};
 use meridian_command::temporary::TemporaryFolder;
 use sql::ErrorKind;
@@ -79,13 +79,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         return Err(Exit::Usage(format!("--replicas {}: choose 1 or 3", arguments.replicas)));
     }
     interrupt::install_handler();
-    let mut stopped = tokio::spawn(ctrl_c());
     let (opened, _folder) = open(&arguments).await?;
     let bar = bar(&arguments);
-    let ended = tokio::select! {
-        ended = measure(&opened, &arguments, &bar) => ended,
-        _ = &mut stopped => Err(Exit::Interrupted("stopped".into())),
-    };
+    let ended = or_stopped(measure(&opened, &arguments, &bar)).await;
     bar.finish_and_clear();
     opened.close();
     ended

@@ -1,15 +1,19 @@
 //! Handles Ctrl-C even while every runtime thread is busy.
 //!
 //! A query can occupy all workers, and a busy runtime does not poll for signals. Therefore a
-//! separate thread receives the signals and notifies the waiting tasks.
+//! separate thread receives the signals and notifies the waiting tasks. If no task waits, the signal
+//! is kept for the next one.
 
 use crate::exit::Exit;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{OnceLock, mpsc};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 /// The number of times that Ctrl-C was pressed.
 static PRESSED: OnceLock<watch::Sender<u64>> = OnceLock::new();
+/// How many of these a task has taken.
+static TAKEN: AtomicU64 = AtomicU64::new(0);
 
 /// Installs the handler, after which Ctrl-C no longer terminates the process by itself. Some code,
 /// such as a line editor, replaces the handler temporarily and then restores the one it found. Call
@@ -18,17 +22,21 @@ pub fn install_handler() {
     PRESSED.get_or_init(listen);
 }
 
-/// Returns a future that completes at the next Ctrl-C after this call, even if that Ctrl-C comes
-/// before the future is first polled.
+/// Returns a future that completes at the first Ctrl-C that no task had taken at this call. So one
+/// signal completes all futures that exist together.
 pub fn ctrl_c() -> impl Future<Output = ()> + Send + use<> {
     let mut pressed = PRESSED.get_or_init(listen).subscribe();
+    let next = TAKEN.load(Ordering::Relaxed) + 1;
     async move {
-        if pressed.changed().await.is_err() {
-            // Unreachable, because the channel closes only when it has no sender, and `PRESSED`
-            // keeps one.
-            std::future::pending::<()>().await;
-        }
+        pressed.wait_for(|times| *times >= next).await.expect("`PRESSED` keeps the sender");
+        TAKEN.fetch_max(next, Ordering::Relaxed);
     }
+}
+
+/// Discards the signals that no task has taken. A prompt calls this for each new line, which an
+/// earlier Ctrl-C must not stop.
+pub fn discard_pending() {
+    TAKEN.fetch_max(*PRESSED.get_or_init(listen).borrow(), Ordering::Relaxed);
 }
 
 /// Runs `work` until it completes. If Ctrl-C is pressed first, drops `work`.

@@ -81,6 +81,7 @@ async fn read_and_run(
             }
             Err(error) => return Err(Exit::failed(error)),
         };
+        interrupt::discard_pending();
         match lines.trim().trim_end_matches(';').to_lowercase().as_str() {
             "help" | "?" if !splitter.is_pending() => {
                 println!("{}\n", commands::COMMANDS);

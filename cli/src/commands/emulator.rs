@@ -144,7 +144,6 @@ struct GoogleFlags {
 /// The port is taken, the universe cannot be opened, or a database cannot be created.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     interrupt::install_handler();
-    let interrupted = interrupt::ctrl_c();
     let mut terminated = signal(SignalKind::terminate())
         .map_err(|error| Exit::failed(format!("cannot handle signals: {error}")))?;
     let schema = match &arguments.schema {
@@ -232,7 +231,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     out.flush()?;
     let stop = async {
         tokio::select! {
-            () = interrupted => {}
+            () = interrupt::ctrl_c() => {}
             _ = terminated.recv() => {}
         }
     };

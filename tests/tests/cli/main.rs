@@ -20,6 +20,7 @@ mod durations;
 mod harmed;
 mod history;
 mod import;
+mod interrupts;
 mod kill;
 mod kill_clients;
 mod lab;
