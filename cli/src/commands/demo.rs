@@ -212,7 +212,7 @@ fn show(
         }
     }
     if let Some(port) = children.all().find_map(|child| child.postgres()) {
-        writeln!(out, "  psql postgresql://postgres@{port}/main")?;
+        writeln!(out, "  psql postgresql://postgres@{port}/postgres")?;
     }
     writeln!(out, "  meridian admin status --connect {address}\n")?;
     writeln!(

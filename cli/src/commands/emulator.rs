@@ -217,7 +217,11 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             &threads,
             limit.clone(),
         );
-        let open = open.await.map_err(Exit::failed)?;
+        let open = tokio::select! {
+            open = open => open.map_err(Exit::failed)?,
+            () = interrupt::ctrl_c() => return Ok(()),
+            _ = terminated.recv() => return Ok(()),
+        };
         eprintln!("meridian: PostgreSQL's protocol on {}", open.address);
         postgres = open.serving;
     }

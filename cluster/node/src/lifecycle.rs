@@ -35,8 +35,8 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The longest time that open transactions get to end after a signal.
 const GRACE_MAX: Duration = Duration::from_secs(5);
-/// The pause between two attempts to create the first user.
-const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// The pause between two attempts at work of the start that needs other servers.
+pub(crate) const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// The long statements that compute at once, for each core (Y17).
 const SLOTS_PER_CORE: usize = 2;
 

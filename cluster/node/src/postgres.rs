@@ -1,10 +1,11 @@
 //! The PostgreSQL port of a server or an emulator.
 
+use crate::lifecycle::RETRY_EVERY;
 use crate::port::Port;
 use crate::{Error, LOG, Threads};
 use access::Guard;
 use futures::future::BoxFuture;
-use meridian_postgres::PostgresPort;
+use meridian_postgres::{PostgresPort, create_default_database};
 use rpc::{ConnectionLimit, Security};
 use sql::Databases;
 use std::convert::Infallible;
@@ -22,7 +23,8 @@ pub struct Postgres {
 }
 
 impl Postgres {
-    /// Opens the address of `--pg-listen`. Its connections run on the threads `statements`.
+    /// Opens the address of `--pg-listen`, and waits until the database `postgres` exists. The
+    /// connections run on the threads `statements`.
     ///
     /// # Errors
     /// The address is taken, or other hosts reach it without TLS although it is not `insecure`.
@@ -36,10 +38,12 @@ impl Postgres {
     ) -> Result<Postgres, Error> {
         let bound = Port::bind("--pg-listen", address).await?;
         security.check_listen(bound.address, insecure).map_err(Error::PostgresExposed)?;
-        let port = PostgresPort::new(databases, guard, security);
-        if let Err(error) = port.create_default_database().await {
-            tracing::warn!(target: LOG, "cannot create the database postgres: {error}");
+        // Other servers may still be joining, and no later step would create the database.
+        while let Err(error) = create_default_database(&databases).await {
+            tracing::warn!(target: LOG, "cannot create the database postgres yet: {error}");
+            tokio::time::sleep(RETRY_EVERY).await;
         }
+        let port = PostgresPort::new(databases, guard, security);
         Ok(Postgres::serve(bound, port, statements, limit))
     }
 

@@ -40,6 +40,21 @@ enum Phase {
     Stopped,
 }
 
+/// Creates the database `postgres`, unless it exists. Clients use it if they name no other.
+///
+/// # Errors
+/// The universe cannot store it now, for example because a group has no leader.
+pub async fn create_default_database(databases: &Arc<Databases>) -> tables::Result<()> {
+    if databases.open(POSTGRES).await.is_ok() {
+        return Ok(());
+    }
+    match databases.create_postgres(POSTGRES).await {
+        // Another server may have been faster.
+        Err(error) => databases.open(POSTGRES).await.map(drop).or(Err(error)),
+        Ok(_) => Ok(()),
+    }
+}
+
 /// What all connections of a port share.
 pub struct PostgresPort {
     databases: Arc<Databases>,
@@ -65,21 +80,6 @@ impl PostgresPort {
             budget: Arc::new(Semaphore::new(input::BUDGET_BYTES)),
             phase: watch::Sender::new(Phase::Serving),
         })
-    }
-
-    /// Creates the database `postgres`, unless it exists.
-    ///
-    /// # Errors
-    /// The universe cannot store it, for example because one of its servers is too old.
-    pub async fn create_default_database(&self) -> tables::Result<()> {
-        if self.databases.open(POSTGRES).await.is_ok() {
-            return Ok(());
-        }
-        match self.databases.create_postgres(POSTGRES).await {
-            // Another server may have been faster.
-            Err(error) => self.databases.open(POSTGRES).await.map(drop).or(Err(error)),
-            Ok(_) => Ok(()),
-        }
     }
 
     /// Accepts connections. Each runs its statements as a task of the current runtime.

@@ -1,6 +1,7 @@
 //! Tests that the `meridian demo` cluster serves clients and operators. No matter how the demo
 //! exits, it leaves no processes behind. After Ctrl-C, it leaves no temporary files either.
 
+use crate::support::ports::free_port;
 use crate::support::skip::skip;
 use crate::support::{Process, binary, feed, meridian, repository, run};
 use std::fs::File;
@@ -8,6 +9,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
+use tokio_postgres::NoTls;
 
 /// Allows only one demo at a time, because each demo looks for free ports.
 fn alone_here() -> File {
@@ -62,6 +64,8 @@ impl Node {
 struct Demo {
     process: Process,
     nodes: Vec<Node>,
+    /// The address that it prints for psql.
+    postgres: Option<String>,
     temporary: tempfile::TempDir,
 }
 
@@ -70,16 +74,16 @@ impl Demo {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let mut command = alone(temporary.path());
         let mut process = Process::start(command.arg("demo").args(more));
-        let mut nodes = Vec::new();
+        let (mut nodes, mut postgres) = (Vec::new(), None);
         loop {
             let line = process.line().expect("the demo serves");
             match Node::of(&line) {
                 Some(node) => nodes.push(node),
                 None if line.starts_with("Press Ctrl-C") => break,
-                None => {}
+                None => postgres = postgres.or(line.strip_prefix("  psql ").map(str::to_owned)),
             }
         }
-        Demo { process, nodes, temporary }
+        Demo { process, nodes, postgres, temporary }
     }
 
     /// Runs a command on one of the nodes, and returns its output.
@@ -333,4 +337,15 @@ fn three_continents_serve_transfers_and_outlive_a_region() {
     let pid = demo.nodes[0].process.file_name().expect("a process id");
     run(Command::new("kill").arg("-9").arg(pid)).ok();
     assert_eq!(from_europe(transfer), "n\n7\n2\n");
+}
+
+#[tokio::test]
+async fn the_address_for_psql_takes_the_statements_of_postgres() {
+    let _alone = alone_here();
+    let demo = Demo::start(&["--pg-listen", &format!("127.0.0.1:{}", free_port())]);
+    let address = demo.postgres.as_deref().expect("the demo prints an address");
+    let (client, connection) = tokio_postgres::connect(address, NoTls).await.expect(address);
+    tokio::spawn(connection);
+    let create = "CREATE TABLE account (id serial PRIMARY KEY, tags text[], notes jsonb)";
+    client.batch_execute(create).await.expect(create);
 }
