@@ -3,7 +3,7 @@
 
 use super::seeds;
 use fuzz::texts::{self, Sandbox};
-use fuzz::trial::watch_panics;
+use fuzz::trial::{PATIENCE, watch_panics};
 use meridian_command::exit::Exit;
 use std::fs;
 use std::ops::Range;
@@ -16,7 +16,7 @@ use std::path::Path;
 pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     watch_panics();
     seeds::in_universe(async |universe, folder| {
-        let mut sandbox = Sandbox::new(universe.databases().clone(), writer(folder));
+        let mut sandbox = Sandbox::new(universe.databases().clone(), writer(folder), PATIENCE);
         let check = async |seed| Ok(texts::run(&mut sandbox, seed).await?);
         seeds::run(seeds, "answered", "fault", check).await
     })

@@ -4,7 +4,7 @@
 use super::seeds;
 use super::statements::writer;
 use fuzz::routes::Routes;
-use fuzz::trial::watch_panics;
+use fuzz::trial::{PATIENCE, watch_panics};
 use meridian_command::exit::Exit;
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ use std::ops::Range;
 pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     watch_panics();
     seeds::in_universe(async |universe, folder| {
-        let routes = Routes::create(&universe.database(), writer(folder)).await;
+        let routes = Routes::create(&universe.database(), writer(folder), PATIENCE).await;
         let mut routes = routes.map_err(Exit::failed)?;
         seeds::run(seeds, "agreed", "fault", async |seed| Ok(routes.run(seed).await?)).await
     })

@@ -11,6 +11,7 @@ use sql::execute::Database;
 use sql::parse::Literal;
 use sql::query::params;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 use tables::{Element, Result, SqlError, Type, Value, kind_name};
 
 /// The number of values per seed.
@@ -37,7 +38,7 @@ pub struct Routes {
 /// The state for sending one value through all routes.
 struct Trip<'t> {
     database: &'t Arc<Database>,
-    watcher: &'t Watcher,
+    sandbox: &'t Sandbox,
     value: &'t Value,
     /// The value's type, and the column that stores it.
     of: Type,
@@ -50,12 +51,16 @@ impl Routes {
     ///
     /// # Errors
     /// A statement failed.
-    pub async fn create(database: &Arc<Database>, watcher: Watcher) -> Result<Routes> {
+    pub async fn create(
+        database: &Arc<Database>,
+        watcher: Watcher,
+        patience: Duration,
+    ) -> Result<Routes> {
         let mut session = database.session();
         for statement in schema() {
             session.execute(&statement).await?;
         }
-        let sandbox = Sandbox::new(database.databases().clone(), watcher);
+        let sandbox = Sandbox::new(database.databases().clone(), watcher, patience);
         Ok(Routes { database: database.clone(), sandbox })
     }
 
@@ -74,9 +79,9 @@ impl Routes {
             let target = *random.pick(&TYPES);
             let drawn = value(&mut random, of);
             let database = &self.database;
-            let watcher = &self.sandbox.watcher;
+            let sandbox = &self.sandbox;
             let route = async |value: &Value| {
-                let trip = Trip { database, watcher, value, of, column: &column };
+                let trip = Trip { database, sandbox, value, of, column: &column };
                 trip.routes(target).await.err()
             };
             let Some(fault) = route(&drawn).await else {
@@ -150,8 +155,9 @@ fn unsigned_zero(value: &Value) -> Value {
 
 impl Trip<'_> {
     async fn run(&self, sql: &str) -> Result<Answer, Fault> {
-        (self.watcher)(sql);
-        trial::run(self.database, sql, &params(&[("p", self.value.clone())])).await
+        (self.sandbox.watcher)(sql);
+        trial::run(self.database, sql, &params(&[("p", self.value.clone())]), self.sandbox.patience)
+            .await
     }
 
     /// Sends the value along every route. `target` is the type to use for the conversion route.

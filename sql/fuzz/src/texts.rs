@@ -13,11 +13,12 @@ use sql::execute::{Database, Databases, Tag};
 use sql::query::params;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::Result;
 use tables::databases::MAIN;
 
 /// The number of statements per seed.
-const TEXTS: usize = 25;
+pub const TEXTS: usize = 25;
 /// Used instead of [`SHRINKS_MAX`] for statements that time out.
 const SLOW_SHRINKS_MAX: usize = 60;
 /// The maximum number of characters that a failure prints from the original, unsimplified
@@ -35,6 +36,7 @@ pub struct Sandbox {
     current: Option<Arc<Database>>,
     replaced: u64,
     pub(super) watcher: Watcher,
+    pub(super) patience: Duration,
 }
 
 /// A statement or value that breaks the database.
@@ -78,9 +80,9 @@ fn visible(text: &str) -> String {
 
 impl Sandbox {
     /// Creates a sandbox in a universe. Whenever the sandbox creates its database, it first drops
-    /// all databases except `main`.
-    pub fn new(databases: Arc<Databases>, watcher: Watcher) -> Sandbox {
-        Sandbox { databases, current: None, replaced: 0, watcher }
+    /// all databases except `main`. A statement that takes longer than `patience` is a fault.
+    pub fn new(databases: Arc<Databases>, watcher: Watcher, patience: Duration) -> Sandbox {
+        Sandbox { databases, current: None, replaced: 0, watcher, patience }
     }
 
     /// Runs a statement against the tables in [`SCHEMA`].
@@ -93,7 +95,7 @@ impl Sandbox {
             None => self.replace().await?,
         };
         (self.watcher)(sql);
-        let ended = trial::run(&database, sql, &params(&[("p", 1.into())])).await;
+        let ended = trial::run(&database, sql, &params(&[("p", 1.into())]), self.patience).await;
         let is_unchanged = match &ended {
             Ok(Ok((tag, _))) => is_reading(*tag),
             Ok(Err(_)) => true,

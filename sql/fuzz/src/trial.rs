@@ -17,8 +17,8 @@ use std::time::Duration;
 use tables::{ErrorKind, Result, Row, SqlError, Value};
 use tokio::task::{JoinError, JoinHandle};
 
-/// The time limit for a statement over small tables.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The usual time limit for a statement over small tables.
+pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Unreported panic messages from all threads. [`watch_panics`] starts recording them.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -53,7 +53,7 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fault::Panic(message) => write!(f, "a task panicked: {message}"),
-            Fault::Slow => write!(f, "no end within {} s", PATIENCE.as_secs()),
+            Fault::Slow => f.write_str("no end within the time limit"),
             Fault::Innards(part, message) => write!(f, "the error names `{part}`: {message}"),
             Fault::Stuck(reason) => write!(f, "SELECT 1 fails afterwards: {reason}"),
             Fault::Changed(sql, found) => write!(f, "{sql}: {found}"),
@@ -91,10 +91,15 @@ pub fn watch_panics() {
 ///
 /// # Errors
 /// Returns the fault if the statement breaks the database.
-pub async fn run(database: &Arc<Database>, sql: &str, params: &Params) -> Result<Answer, Fault> {
+pub async fn run(
+    database: &Arc<Database>,
+    sql: &str,
+    params: &Params,
+    patience: Duration,
+) -> Result<Answer, Fault> {
     // Use a separate task, so that the timeout also works for a statement that never yields.
     let work = tokio::spawn(attempt(database.session(), sql.to_owned(), params.clone()));
-    end(work, sql, PATIENCE).await
+    end(work, sql, patience).await
 }
 
 /// Waits for a statement to finish.

@@ -21,6 +21,9 @@ const SUFFIXES_MAX: usize = 500;
 /// The maximum depth of an expression. Chains in nested parentheses add up.
 const DEPTH_MAX: usize = 5_000;
 
+/// The most parts of a dotted name.
+pub(crate) const NAME_PARTS_MAX: usize = 1_000;
+
 /// The most tables in one `FROM` clause. The search for a join order is cubic in their number.
 const TABLES_MAX: usize = 256;
 

@@ -5,12 +5,12 @@
 
 use super::position;
 use super::tokens::{literal, quoted_name};
+use crate::syntax::chains::NAME_PARTS_MAX;
 use crate::syntax::split::{comment_end, line_end, quoted_end};
 use sqlparser::ast::DollarQuotedString;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Whitespace};
 use std::ops::Range;
-use tables::Error;
-use tables::Result;
+use tables::{Code, Error, Result};
 
 /// Each sign comes before those that are a prefix of it.
 #[rustfmt::skip]
@@ -40,9 +40,21 @@ type Lexeme = (Token, usize);
 pub(super) fn scan(sql: &str, mut emit: impl FnMut(TokenWithSpan, Range<usize>)) -> Result<()> {
     let mut start = Location::new(1, 1);
     let mut offset = 0;
+    // The dots of the current name.
+    let (mut dots, mut follows_dot) = (0, false);
     while offset < sql.len() {
         let located = |error: Error| error.at(position(Span::new(start, start)));
         let (token, length) = next(&sql[offset..]).map_err(located)?;
+        (dots, follows_dot) = match token {
+            Token::Whitespace(_) => (dots, follows_dot),
+            Token::Period => (dots + 1, true),
+            Token::Word(_) if follows_dot => (dots, false),
+            _ => (0, false),
+        };
+        if dots == NAME_PARTS_MAX {
+            let message = format!("a name has more than {NAME_PARTS_MAX} parts");
+            return Err(located(Error::new(Code::Limit, message)));
+        }
         let end = sql[offset..offset + length].chars().fold(start, |at, char| match char {
             '\n' => Location::new(at.line + 1, 1),
             _ => Location::new(at.line, at.column + 1),

@@ -2,6 +2,7 @@
 
 use super::expr::Power;
 use super::{Kind, Parser, RESERVED, TypeName};
+use crate::syntax::chains::NAME_PARTS_MAX;
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{
     self, AccessExpr, CaseWhen, CastKind, DuplicateTreatment, Expr, FunctionArg, FunctionArgExpr,
@@ -239,6 +240,11 @@ impl Parser<'_> {
         let mut path = vec![if self.word_at(1) == "(" { self.label()? } else { self.ident()? }];
         while self.is(".") && self.word_at(1) != "*" {
             self.at += 1;
+            if path.len() == NAME_PARTS_MAX {
+                return Err(
+                    self.here(Error::syntax("improper qualified name (too many dotted names)"))
+                );
+            }
             path.push(self.label()?);
         }
         if self.is("(") {
