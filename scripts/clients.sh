@@ -7,11 +7,11 @@
 set -euo pipefail
 
 PYTHON=(google-cloud-spanner==3.72.3 spannerlib-python==0.1.1 adbc-driver-spanner==0.7.0
-    sqlalchemy-spanner==1.20.1 pyarrow openpyxl==3.1.5)
-NODE=(@google-cloud/spanner@8.4.0)
+    sqlalchemy-spanner==1.21.1 pyarrow openpyxl==3.1.5)
+NODE=(@google-cloud/spanner@9.1.2)
 
 cache=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}
-wanted=$(printf '%s\n' "${PYTHON[@]}" "${NODE[@]}" | cksum | cut -d ' ' -f 1)
+wanted=$(printf '%s\n' "${PYTHON[@]}" "${NODE[@]}" "$(python3 --version)" | cksum | cut -d ' ' -f 1)
 folder=$cache/clients-$wanted
 
 # Tests run this script side by side, and only one may install.

@@ -5,7 +5,7 @@
 # system's shellcheck is used, whatever its version. If there is none, apt-get installs it.
 set -euo pipefail
 
-PYTHON=(ruff==0.17.8 mypy==2.5.0 deno==2.9.9)
+PYTHON=(ruff==0.17.9 mypy==2.5.0 deno==2.9.10)
 SHELLCHECK=shellcheck=0.11.0
 
 say() { printf 'linters: %s\n' "$*" >&2; }

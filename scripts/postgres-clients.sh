@@ -6,7 +6,7 @@ set -euo pipefail
 
 # tests/clients/postgres/go.mod has the version of pgx.
 PYTHON=("psycopg[binary]==3.3.11" psycopg-pool==3.3.4 psycopg2-binary==2.9.13 asyncpg==0.32.0
-    sqlalchemy==2.1.10 pandas==3.1.2 pgvector==0.5.1)
+    sqlalchemy==2.1.11 pandas==3.1.2 pgvector==0.5.1)
 NODE=pg@8.23.1
 JDBC=42.7.15
 DJANGO=5.2.20

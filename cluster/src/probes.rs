@@ -86,7 +86,9 @@ pub(crate) async fn probe_all(inner: Arc<Inner>) {
 async fn probe(inner: Arc<Inner>, node: NodeId) {
     let probe_now = inner.probes.probe_now.lock().entry(node).or_default().clone();
     let mut line = None;
-    for count in 1_u32.. {
+    let mut count = 0_u32;
+    loop {
+        count = count.wrapping_add(1);
         let next = Instant::now() + PROBE_EVERY;
         if inner.call(node, &mut line).await.is_none() {
             line = None;

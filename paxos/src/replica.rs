@@ -11,9 +11,9 @@ use crate::message::{Accept, Base, Entry, Invitation, Message, Output, Payload, 
 use crate::proposer::Leading;
 use crate::rivals::Rivalry;
 use proto::{Ballot, NodeId, Seat, Slot};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use truetime::{Interval, Timestamp};
 
 /// The state that a replica loads from disk.
@@ -106,7 +106,7 @@ pub struct Replica {
     /// See [`set_round_trip`](Self::set_round_trip).
     pub(crate) round_trip_us: u64,
     pub(crate) rivalry: Rivalry,
-    rng: SmallRng,
+    rng: SeededRng,
 }
 
 impl Replica {
@@ -125,7 +125,7 @@ impl Replica {
         let last = log.last_slot();
         assert!(base <= applied, "P1: the log begins behind {base}, applied is {applied}");
         assert!(last >= applied, "P1: applied {applied} is beyond the log's end {last}");
-        let rng = SmallRng::seed_from_u64(config.seed);
+        let rng = SeededRng::seed_from_u64(config.seed);
         let mut acceptor = Acceptor::new(hard, log, applied, config.lease_ms * 1_000);
         if let Some(until) = damaged_until {
             acceptor.damaged(until);
@@ -572,6 +572,6 @@ impl Replica {
 }
 
 /// Generates a random seat for a replica with a blank disk.
-pub fn new_seat(rng: &mut impl Rng) -> Seat {
+pub fn new_seat(rng: &mut impl RngExt) -> Seat {
     Seat(rng.random_range(Seat::FOUNDER.0 + 1..=u64::MAX))
 }

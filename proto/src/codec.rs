@@ -61,7 +61,8 @@ pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(128); // most values then need no reallocation
     bytes.push(version);
     // The types of this crate can always be serialized, so a failure is a bug.
-    postcard::to_extend(value, bytes).expect("a type of this crate can be serialized")
+    postcard::to_extend(value, &mut bytes).expect("a type of this crate can be serialized");
+    bytes
 }
 
 /// Decodes a value.
@@ -80,7 +81,7 @@ pub(crate) fn decode_as<T: DeserializeOwned>(expected: u8, bytes: &[u8]) -> Resu
     }
     let (value, rest) = postcard::take_from_bytes(rest).map_err(|error| match error {
         // The `Deserialize` implementations return this error only for an unknown variant.
-        postcard::Error::SerdeDeCustom => CodecError::Variant,
+        postcard::DeserializerError::Custom(_) => CodecError::Variant,
         error => CodecError::Malformed(error.to_string()),
     })?;
     if rest.is_empty() { Ok(value) } else { Err(CodecError::Trailing(rest.len())) }

@@ -47,8 +47,7 @@ use proto::operation::{Call, NodeOperation, Readiness};
 use proto::request::Reply;
 use proto::round_trip::{FAR, RoundTrip};
 use proto::universe::UniverseMap;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -59,6 +58,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 /// The timeout for one connection attempt. TCP, TLS and the greeting each take a round trip.
@@ -130,7 +130,7 @@ struct Inner {
     /// The connections for requests that are too large for a frame.
     large: Targets,
     /// Adds jitter to the backoff, so that processes do not all reconnect at the same time.
-    rng: Mutex<SmallRng>,
+    rng: Mutex<SeededRng>,
     /// The origin of the times in [`Entry::round_trip`].
     created: Instant,
 }
@@ -203,7 +203,7 @@ impl Connections {
         let targets = Mutex::default();
         let large = Mutex::default();
         let cluster = OnceLock::new();
-        let rng = Mutex::new(SmallRng::seed_from_u64(seed));
+        let rng = Mutex::new(SeededRng::seed_from_u64(seed));
         let trace_context = OnceLock::new();
         let runtime = OnceLock::new();
         let inner = Inner {

@@ -15,11 +15,11 @@
 use parking_lot::Mutex;
 use proto::NodeId;
 use proto::control::LinkFault;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use truetime::SeededRng;
 
 /// The additional delay of a reordered message.
 const REORDER: Duration = Duration::from_millis(20);
@@ -38,7 +38,7 @@ pub struct Faults {
 #[derive(Debug)]
 struct Rule {
     fault: LinkFault,
-    rng: SmallRng,
+    rng: SeededRng,
     /// The time at which the previous message is due to be sent. Later messages are not sent
     /// earlier, so that delays do not reorder messages.
     due: Option<Instant>,
@@ -72,7 +72,7 @@ impl Faults {
             let harmless = LinkFault { to: fault.to, ..LinkFault::default() };
             if fault != harmless {
                 let seed = self.seed ^ u64::from(fault.to.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-                let rng = SmallRng::seed_from_u64(seed);
+                let rng = SeededRng::seed_from_u64(seed);
                 rules.insert(fault.to, Rule { fault, rng, due: None });
             }
         }

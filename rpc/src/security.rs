@@ -24,7 +24,7 @@ use lists::EveryList;
 use parking_lot::Mutex;
 use proto::NodeId;
 use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
@@ -356,7 +356,7 @@ fn configure(
     let (chain, key) = (material.chain.clone(), material.key.clone_key());
     let revoked = role.revoked.as_deref().map(revocations).transpose()?.unwrap_or_default();
     let trust = Trust { roots: material.roots.clone(), revoked };
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier = EveryList::new(&trust.revoked, |list| {
         WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
             .with_crls(list)

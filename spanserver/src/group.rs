@@ -35,7 +35,7 @@ use rand::SeedableRng;
 use rest::Work;
 use safe_time::Questions;
 use std::collections::{BTreeMap, VecDeque};
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use truetime::{Interval, Timestamp};
 use txn::server::staged::Changed;
 use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId, Scan};
@@ -153,7 +153,7 @@ impl Group {
                 stored
             }
             None => {
-                let seat = paxos::new_seat(&mut SmallRng::seed_from_u64(config.seed));
+                let seat = paxos::new_seat(&mut SeededRng::seed_from_u64(config.seed));
                 let identity = meta::Identity { seat, ..meta::Identity::default() };
                 engine.write(&[meta::identity_op(id, identity)], Durability::Synced)?;
                 Stored { seat, ..Stored::default() }

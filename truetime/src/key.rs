@@ -2,7 +2,7 @@
 
 use hex::FromHex;
 use hmac::{Hmac, KeyInit, Mac};
-use rand::Rng;
+use rand::RngExt;
 use sha2::Sha256;
 use std::fmt;
 use thiserror::Error;
@@ -43,7 +43,7 @@ impl Key {
 
     /// Generates a new key. `rng` must be unpredictable, for example seeded by the operating
     /// system.
-    pub fn draw(rng: &mut impl Rng) -> Key {
+    pub fn draw(rng: &mut impl RngExt) -> Key {
         Key(rng.random())
     }
 

@@ -78,16 +78,14 @@ pub use interval::Interval;
 pub use timestamp::Timestamp;
 pub use truetime::TrueTime;
 
+/// The generator behind every seed. The `SmallRng` of `rand` differs on 32 bits and may change with
+/// any release, but a seed must give the same run everywhere, also in a browser.
+pub type SeededRng = rand::rngs::Xoshiro256PlusPlus;
+
 /// What other crates of the workspace need. It is not part of the API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::duration::{parse_nanoseconds, unit_nanoseconds};
-
-    // On 32 bits, `rand` picks another generator. A seed must give the same run in a browser.
-    #[cfg(not(target_family = "wasm"))]
-    pub use rand::rngs::SmallRng;
-    #[cfg(target_family = "wasm")]
-    pub use rand_xoshiro::Xoshiro256PlusPlus as SmallRng;
 
     /// Returns whether the daemon has withdrawn the bound because the clock drifts too fast (T5).
     pub fn is_evicted_for_drift(daemon: &crate::daemon::Daemon) -> bool {

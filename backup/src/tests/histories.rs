@@ -2,16 +2,16 @@
 
 use super::{back_up, content, in_table, restore_into, value, wanted, wanted_of, world};
 use crate::tests::memory::World;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 const SEEDS: u64 = 40;
 const KEYS: u32 = 60;
 
-fn write_randomly(world: &World, rng: &mut SmallRng) {
+fn write_randomly(world: &World, rng: &mut SeededRng) {
     for _ in 0..rng.random_range(0..40) {
         let count = rng.random_range(1..6);
         let writes = (0..count).map(|_| {
@@ -26,7 +26,7 @@ fn write_randomly(world: &World, rng: &mut SmallRng) {
 #[test]
 fn a_chain_of_backups_is_the_universe() {
     for seed in 0..SEEDS {
-        let mut rng = SmallRng::seed_from_u64(seed);
+        let mut rng = SeededRng::seed_from_u64(seed);
         let world = world(0);
         let folder = tempfile::tempdir().expect("no temporary folder");
         let mut last = None;

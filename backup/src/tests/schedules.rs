@@ -11,8 +11,7 @@ use crate::store::Store;
 use futures::executor::block_on;
 use proto::schedule::{self, Schedule, Taken};
 use proto::{Key, NodeId};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
@@ -20,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use std::{fs, io};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -30,7 +30,7 @@ struct Failing(AtomicU64);
 
 impl Failing {
     fn disk(&self) -> io::Result<Disk> {
-        let left = self.0.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
+        let left = self.0.try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
         left.map(|_| Disk).map_err(|_| io::Error::other("the store is down"))
     }
 }
@@ -113,7 +113,7 @@ fn disk() -> Arc<dyn Store> {
 
 /// Restores to the time of each commit, and to the microsecond before.
 fn run(seed: u64) -> Result<(), String> {
-    let mut rng = SmallRng::seed_from_u64(seed);
+    let mut rng = SeededRng::seed_from_u64(seed);
     let mut universe = Scheduled::new(12, 5 * HOUR, 1_000 * HOUR);
     let mut times = vec![universe.take_whole()];
     for step in 0..12 {

@@ -7,9 +7,9 @@
 //! file thus has its own key, and the nonce is zero. The tag also covers the file's name. The check
 //! tells a wrong key from damage.
 
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
-use ring::hkdf::{HKDF_SHA256, Salt};
-use ring::rand::{SecureRandom, SystemRandom};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};

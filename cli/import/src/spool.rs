@@ -5,10 +5,12 @@ use crate::columns::{Columns, Matched, Omitted};
 use crate::encoded::{EncodedBatch, Encoding};
 use crate::file::rows::ReadError;
 use bytes::Bytes;
+use postcard::{DeserializerError, UnexpectedEnd};
 use sql::internal::EncodedRow;
 use sql::sorter::{Sorted, Sorter, TemporaryFiles};
 use sql::{Error, Row, Value};
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -69,14 +71,14 @@ impl Spool {
     ) -> Result<(), Error> {
         let head = (VALUES, line, self.shape(matched), values.len());
         self.record.clear();
-        postcard::to_io(&head, &mut self.record).map_err(damaged)?;
+        postcard::to_extend(&head, &mut self.record).map_err(damaged)?;
         for value in values {
             match value {
                 Value::Int64(number) if let Ok(small) = i32::try_from(*number) => {
                     let [a, b, c, d] = small.to_le_bytes();
                     self.record.extend_from_slice(&[SMALL, a, b, c, d]);
                 }
-                _ => _ = postcard::to_io(&(OTHER, value), &mut self.record).map_err(damaged)?,
+                _ => postcard::to_extend(&(OTHER, value), &mut self.record).map_err(damaged)?,
             }
         }
         self.rows += 1;
@@ -214,7 +216,7 @@ fn decode(
     number: i64,
     shapes: &[Shape],
     columns: &Columns,
-) -> postcard::Result<FileRow> {
+) -> Result<FileRow, DeserializerError<UnexpectedEnd, Infallible>> {
     let ((_, line, shape, count), mut rest) =
         postcard::take_from_bytes::<(u8, u64, usize, usize)>(record)?;
     let Shape { matched, places } = &shapes[shape];
@@ -231,7 +233,7 @@ fn decode(
     Ok(FileRow::new(line, String::new(), matched.clone(), values, columns))
 }
 
-fn damaged(error: postcard::Error) -> Error {
+fn damaged(error: impl ToString) -> Error {
     Error::internal(error.to_string())
 }
 

@@ -118,7 +118,7 @@ impl Table {
         };
         while let Some(batch) = batches.blocking_recv() {
             let rows: Vec<Row> = batch?.rows.into_iter().map(complete).collect();
-            let bytes = postcard::to_io(&rows, Vec::new()).map_err(std::io::Error::other);
+            let bytes = postcard::to_vec(&rows).map_err(std::io::Error::other);
             let length = bytes.and_then(|bytes| self.file.write_all(&bytes).map(|()| bytes.len()));
             let length = length.map_err(|error| {
                 ReadError::File(format!("cannot keep its rows in TMPDIR: {error}"))

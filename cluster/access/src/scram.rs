@@ -1,10 +1,10 @@
 //! The server's side of SCRAM-SHA-256 (RFC 5802, RFC 7677), without channel binding.
 
 use crate::secret::Verifier;
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ring::digest::{SHA256, digest};
-use ring::hmac;
 use subtle::ConstantTimeEq;
 
 /// An exchange that waits for the client's proof.

@@ -1,11 +1,11 @@
 //! Passwords, tokens and cookies, and what is stored instead of them (U7).
 
 use crate::Error;
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::{hmac, pbkdf2};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ring::digest::{SHA256, digest};
-use ring::rand::SystemRandom;
-use ring::{hmac, pbkdf2};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::num::NonZeroU32;
@@ -152,7 +152,7 @@ impl fmt::Debug for Verifier {
 
 pub(crate) fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    let filled = ring::rand::SecureRandom::fill(&SystemRandom::new(), &mut bytes);
+    let filled = aws_lc_rs::rand::SecureRandom::fill(&SystemRandom::new(), &mut bytes);
     filled.expect("the system has random numbers");
     bytes
 }

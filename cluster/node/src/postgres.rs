@@ -4,6 +4,7 @@ use crate::lifecycle::RETRY_EVERY;
 use crate::port::Port;
 use crate::{Error, LOG, Threads};
 use access::Guard;
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use meridian_postgres::{PostgresPort, create_default_database};
 use rpc::{ConnectionLimit, Security};
@@ -55,10 +56,9 @@ impl Postgres {
         limit: Arc<ConnectionLimit>,
     ) -> Postgres {
         let (address, served) = (bound.address, port.clone());
-        let serving = statements
-            .run(bound.serve(async |listener| {
-                Err::<(), Infallible>(served.serve(listener, limit).await)
-            }));
+        let serving = statements.run(bound.serve(async |listener| {
+            served.serve(listener, limit).map(Err::<(), Infallible>).await
+        }));
         Postgres { address, serving, port }
     }
 

@@ -17,9 +17,10 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{PartitionOptions, 
 use prost::Message;
 use prost_types::Struct;
 use proto::KeyRange;
+use siphasher::sip::SipHasher13;
 use sql::ReadOnlyTransaction;
 use sql::StatementKind;
-use std::hash::{DefaultHasher, Hasher};
+use std::hash::Hasher;
 use tonic::Status;
 
 /// The number of partitions that a large table gets, unless the client asks for another.
@@ -159,11 +160,17 @@ fn read_digest(table: &str, index: &str, columns: &[String], keys: Option<&KeySe
     digest(&[table.as_bytes(), index.as_bytes(), columns.join("\n").as_bytes(), &keys])
 }
 
+/// Any server of any release may check the token that holds this, so the function is fixed.
 fn digest(parts: &[&[u8]]) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = SipHasher13::new();
     for part in parts {
-        hasher.write_usize(part.len());
+        hasher.write(&(part.len() as u64).to_le_bytes());
         hasher.write(part);
     }
     hasher.finish()
+}
+
+#[test]
+fn the_digest_is_that_of_earlier_releases() {
+    assert_eq!(digest(&[b"books", b"", b"id\ntitle"]), 13_047_830_849_282_172_338);
 }

@@ -30,11 +30,12 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
+use siphasher::sip::SipHasher13;
 use sql::internal::Share;
 use sql::{Field, Row};
 use std::collections::VecDeque;
 use std::future::Future;
-use std::hash::{DefaultHasher, Hasher};
+use std::hash::Hasher;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tables::encoding::Prefix;
@@ -349,7 +350,7 @@ struct Packer {
     position: Resume,
     /// For a resumed stream: the position up to which the client already has the rows.
     skip: Option<Resume>,
-    digest: DefaultHasher,
+    digest: SipHasher13,
     estimates: Vec<u8>,
 }
 
@@ -367,7 +368,7 @@ impl Packer {
             bytes_max: FIRST_BYTES,
             position: Resume { begun, ..start },
             skip: resume,
-            digest: DefaultHasher::new(),
+            digest: SipHasher13::new(),
             estimates: Vec::new(),
         }
     }
@@ -444,17 +445,18 @@ fn moved() -> Status {
     failure::aborted("The query has no fixed order, so its stream cannot be resumed")
 }
 
-fn digest(value: &Value, into: &mut DefaultHasher) {
+/// Any server of any release may check the resume token that holds this, so the function is fixed.
+fn digest(value: &Value, into: &mut SipHasher13) {
     match &value.kind {
         None | Some(Kind::NullValue(_)) => into.write_u8(0),
         Some(Kind::BoolValue(value)) => into.write_u8(1 + u8::from(*value)),
-        Some(Kind::NumberValue(number)) => into.write_u64(number.to_bits()),
+        Some(Kind::NumberValue(number)) => into.write(&number.to_le_bytes()),
         Some(Kind::StringValue(text)) => {
-            into.write_usize(text.len());
+            into.write(&(text.len() as u64).to_le_bytes());
             into.write(text.as_bytes());
         }
         Some(Kind::ListValue(list)) => {
-            into.write_usize(list.values.len());
+            into.write(&(list.values.len() as u64).to_le_bytes());
             list.values.iter().for_each(|value| digest(value, into));
         }
         Some(Kind::StructValue(_)) => into.write_u8(3),
@@ -465,6 +467,14 @@ fn digest(value: &Value, into: &mut DefaultHasher) {
 mod tests {
     use super::*;
     use crate::data::chunks::join;
+
+    #[test]
+    fn the_digest_is_that_of_earlier_releases() {
+        let list = [tables::Value::Null, 1.5.into(), "tea".into()];
+        let mut hasher = SipHasher13::new();
+        digest(&convert::write(&tables::Value::Array(list.into())), &mut hasher);
+        assert_eq!(hasher.finish(), 14_716_058_149_410_467_533);
+    }
 
     fn head() -> Head {
         let stats = Some(changed(RowCount::RowCountExact(0)));

@@ -4,10 +4,10 @@ use super::rules::{Action, CALLS, Counter, Rule, Which};
 use crate::names::DatabaseName;
 use parking_lot::Mutex;
 use rand::SeedableRng;
-use rand::rngs::SmallRng;
 use serde::Deserialize;
 use std::num::NonZeroU64;
 use toml::Spanned;
+use truetime::SeededRng;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -87,7 +87,7 @@ fn rule(entry: Entry, at: usize, line: usize) -> Result<Rule, Wrong> {
         (Some(Numbers::Several(numbers)), None, None) => Which::Nth(numbers),
         (None, Some(step), None) => Which::Every(step),
         (None, None, Some(probability)) if (0.0..=1.0).contains(&probability) => {
-            Which::Random(probability, SmallRng::seed_from_u64(entry.seed))
+            Which::Random(probability, SeededRng::seed_from_u64(entry.seed))
         }
         (None, None, Some(probability)) => {
             return Err((at, format!("probability {probability} is not between 0 and 1")));

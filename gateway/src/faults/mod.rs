@@ -23,12 +23,12 @@ use crate::session::calls::call_id;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::SeedableRng;
-use rand::rngs::SmallRng;
 use rules::{Action, Counter, Rule, Which};
 use std::collections::VecDeque;
 use std::path::Path;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
+use truetime::SeededRng;
 
 pub(crate) use service::FaultService;
 
@@ -98,7 +98,7 @@ impl Faults {
     #[doc(hidden)]
     #[must_use]
     pub fn with_random_aborts(mut self) -> Faults {
-        let counter = Counter::new(Which::Random(0.05, SmallRng::seed_from_u64(0))).into();
+        let counter = Counter::new(Which::Random(0.05, SeededRng::seed_from_u64(0))).into();
         let rule =
             Rule { line: 0, call: Some("Commit"), database: None, action: Action::Abort, counter };
         self.rules.push(rule);

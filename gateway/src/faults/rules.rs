@@ -2,11 +2,11 @@
 
 use super::{Subject, Writes};
 use parking_lot::Mutex;
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use std::fmt;
 use std::num::NonZeroU64;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::spec::parse_duration;
 
 /// The calls that support fault injection, namely those in `google.spanner.v1`.
@@ -82,7 +82,7 @@ pub(super) enum Which {
     /// Every n-th request.
     Every(NonZeroU64),
     /// Each request, with the given probability.
-    Random(f64, SmallRng),
+    Random(f64, SeededRng),
 }
 
 impl Rule {

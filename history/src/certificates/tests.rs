@@ -7,7 +7,7 @@ use bytes::Bytes;
 use proto::request::{Certificate, Provenance, Timing};
 use proto::{Ballot, GroupId, NodeId, TxnId};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::io::Cursor;
 use truetime::key::Key;
 use truetime::{Interval, Timestamp};

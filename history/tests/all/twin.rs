@@ -3,9 +3,9 @@
 
 use crate::support::{SMALL, Shape, good};
 use history::{Cell, CellValue, Checker, Ending, Kind, Operation};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 /// Finds the faulty transactions by applying the rules directly, in quadratic time or worse.
@@ -116,9 +116,9 @@ fn judged(ops: &[Operation]) -> BTreeMap<usize, history::Anomaly> {
 }
 
 /// Injects one fault into a history, and returns a description of it.
-fn spoil(rng: &mut SmallRng, ops: &mut [Operation]) -> String {
+fn spoil(rng: &mut SeededRng, ops: &mut [Operation]) -> String {
     let index = rng.random_range(0..ops.len());
-    let micros = |rng: &mut SmallRng| rng.random_range(0..120_000_u64);
+    let micros = |rng: &mut SeededRng| rng.random_range(0..120_000_u64);
     let other = ops[rng.random_range(0..ops.len())].clone();
     let op = &mut ops[index];
     let txn = op.txn;
@@ -178,7 +178,7 @@ fn both_find_the_same_faults() {
     let mut faulty = 0;
     let mut names = BTreeMap::new();
     for seed in 0..6_000 {
-        let mut rng = SmallRng::seed_from_u64(seed);
+        let mut rng = SeededRng::seed_from_u64(seed);
         let shape = Shape {
             transactions: rng.random_range(2..40),
             clients: rng.random_range(1..5),

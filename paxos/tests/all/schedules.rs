@@ -9,11 +9,11 @@
 use crate::cluster::{Cluster, InFlight, Settings};
 use paxos::{Configuration, Limits, Payload, Wanted};
 use proto::{NodeId, Seat, Slot};
-use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use truetime::SeededRng;
 
 #[derive(Clone, Copy, Debug)]
 enum Act {
@@ -55,7 +55,7 @@ const USUAL: &[(u32, Act)] = &[
 ];
 
 struct Schedule {
-    rng: SmallRng,
+    rng: SeededRng,
     weights: Vec<(u32, Act)>,
     cluster: Cluster,
     proposed: u64,
@@ -71,7 +71,7 @@ struct Schedule {
 
 impl Schedule {
     fn new(seed: u64, trace: bool) -> Schedule {
-        let mut rng = SmallRng::seed_from_u64(seed);
+        let mut rng = SeededRng::seed_from_u64(seed);
         let n = rng.random_range(3..=5);
         let small = rng.random_bool(0.5);
         let limits = Limits {

@@ -6,11 +6,11 @@ use super::transport::{Incoming, Transport};
 use super::{FIRST, HELLO_TIMEOUT, Inner, LinksConfig, SECOND, StreamId, parse_hello};
 use crate::dial::Target;
 use crate::hello::Hello;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
+use truetime::SeededRng;
 
 /// How long a link must last to count as stable, including the time to open it. After a stable
 /// link, the reconnect backoff is reset to its minimum.
@@ -128,14 +128,14 @@ struct Pauses {
     min: Duration,
     max: Duration,
     next: Duration,
-    rng: SmallRng,
+    rng: SeededRng,
 }
 
 impl Pauses {
     fn new(config: &LinksConfig, peer: u32) -> Pauses {
         let min = config.pause_min;
         let max = config.pause_max.max(config.pause_min);
-        let rng = SmallRng::seed_from_u64(config.seed ^ u64::from(peer));
+        let rng = SeededRng::seed_from_u64(config.seed ^ u64::from(peer));
         Pauses { min, max, next: min, rng }
     }
 

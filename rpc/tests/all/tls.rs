@@ -6,7 +6,7 @@ use proto::control::{ControlReply, ControlRequest, Heartbeat};
 use proto::{Error, GroupId, NodeId};
 use rpc::security::{SecurityError, Tls, TlsFiles, node_name};
 use rpc::{CallError, Connections, Faults, Security, Target};
-use rustls::crypto::ring;
+use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -127,7 +127,7 @@ async fn callers_without_a_certificate_are_refused() {
     let mut roots = RootCertStore::empty();
     let ca = CertificateDer::from_pem_file(authority.path("ca.crt")).expect("a certificate");
     roots.add(ca).expect("an authority");
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .expect("versions")
         .with_root_certificates(roots)

@@ -6,14 +6,14 @@ use super::judge::records::Mode;
 use super::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use super::scripts::{CHANGES, Scripts};
 use crate::{GROUPS, SETUP_STREAM, pick};
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use sim::crash_points::Point;
 use sim::internal::{Death, Mishap};
 use sim::options::Lasting;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
+use truetime::SeededRng;
 use txn::sizes::Sizes;
 
 /// The transactions of all writers begin together, so many times.
@@ -72,7 +72,7 @@ impl Plan {
 
     fn add_scripts(
         &mut self,
-        rng: &mut SmallRng,
+        rng: &mut SeededRng,
         scripts: &Scripts,
         writers: u8,
         round_trip: Duration,
@@ -90,7 +90,7 @@ impl Plan {
         }
     }
 
-    fn add_administration(&mut self, rng: &mut SmallRng, scripts: &Scripts) {
+    fn add_administration(&mut self, rng: &mut SeededRng, scripts: &Scripts) {
         self.scatter(rng, 0.8, 6, |rng| {
             let part = pick(rng, &scripts.changing);
             (Actor::Designer(part as u8 % 2), Work::Toggle(part, scripts.front(rng)))
@@ -111,7 +111,7 @@ impl Plan {
         }
     }
 
-    fn add_faults(&mut self, rng: &mut SmallRng) {
+    fn add_faults(&mut self, rng: &mut SeededRng) {
         use Mishap::*;
         let chance = pick(rng, &[0.0, 0.2, 0.2, 0.5]);
         let point = pick(rng, &[&Point::COORDINATOR[..], &Point::PARTICIPANT[..]].concat());
@@ -168,10 +168,10 @@ impl Plan {
     /// With the given probability, adds up to `count` tasks at random times.
     pub(super) fn scatter(
         &mut self,
-        rng: &mut SmallRng,
+        rng: &mut SeededRng,
         probability: f64,
         count: u32,
-        draw: impl Fn(&mut SmallRng) -> (Actor, Work),
+        draw: impl Fn(&mut SeededRng) -> (Actor, Work),
     ) {
         if rng.random_bool(probability) {
             for _ in 0..rng.random_range(1..=count) {
@@ -194,7 +194,7 @@ fn tables_of(part: Part) -> &'static [Table] {
     }
 }
 
-pub fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
+pub fn servers(rng: &mut SeededRng, round_trip: Duration) -> Servers {
     let one_way_us = round_trip.as_micros() as u64 / 2;
     Servers {
         one_way_us,
@@ -206,12 +206,12 @@ pub fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
     }
 }
 
-pub fn subset<T: Copy>(rng: &mut SmallRng, all: &[T], probability: f64) -> Vec<T> {
+pub fn subset<T: Copy>(rng: &mut SeededRng, all: &[T], probability: f64) -> Vec<T> {
     all.iter().copied().filter(|_| rng.random_bool(probability)).collect()
 }
 
 /// A subset that is not empty.
-fn some<T: Copy>(rng: &mut SmallRng, all: &[T], probability: f64) -> Vec<T> {
+fn some<T: Copy>(rng: &mut SeededRng, all: &[T], probability: f64) -> Vec<T> {
     let subset = subset(rng, all, probability);
     if subset.is_empty() { vec![pick(rng, all)] } else { subset }
 }

@@ -5,13 +5,13 @@ use crate::chores::{Chore, PLOTS};
 use crate::drills::Request;
 use crate::plan::{Actor, Front, Noise, Plan, Script, Task, Work};
 use crate::{SETUP_STREAM, pick};
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use sim::internal::{Death, Mishap, RESERVE_BYTES};
 use sim::options::Lasting;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
+use truetime::SeededRng;
 use txn::sizes::Sizes;
 
 pub const EXTRAS_STREAM: u64 = SETUP_STREAM + 2;
@@ -22,7 +22,7 @@ const ROUNDS: u32 = 4;
 const WIDE_LOAD: (i64, usize) = (60, RESERVE_BYTES as usize / 50);
 
 /// Most seeds have the real sizes. The others draw each one separately (Z18).
-pub fn sizes(rng: &mut SmallRng) -> Sizes {
+pub fn sizes(rng: &mut SeededRng) -> Sizes {
     let real = Sizes::REAL;
     if rng.random_bool(0.6) {
         return real;
@@ -70,7 +70,7 @@ impl Plan {
     }
 
     /// Adds a dump or a rare fault beside a chore. Otherwise these pairs would seldom meet.
-    fn add_rare_work(&mut self, rng: &mut SmallRng, first_chore: usize) {
+    fn add_rare_work(&mut self, rng: &mut SeededRng, first_chore: usize) {
         let at = self.tasks[rng.random_range(first_chore..self.tasks.len())].at;
         let task = |actor, work, at| Task { actor, at, work, death: None };
         self.tasks.extend(rng.random_bool(0.4).then(|| task(Actor::Archivist, Work::Dump, at)));
@@ -95,7 +95,7 @@ impl Plan {
     }
 
     /// Most chores are short. So some of the plan's faults strike again, just after one has begun.
-    fn aim_faults(&mut self, rng: &mut SmallRng, first_chore: usize) {
+    fn aim_faults(&mut self, rng: &mut SeededRng, first_chore: usize) {
         let is_repeatable =
             |task: &&Task| matches!(task.work, Work::Fault(..)) && task.actor != Actor::Planner;
         let faults = Vec::from_iter(self.tasks.iter().filter(is_repeatable).cloned());
@@ -110,9 +110,9 @@ impl Plan {
         }
     }
 
-    fn add_mishaps(&mut self, rng: &mut SmallRng) {
+    fn add_mishaps(&mut self, rng: &mut SeededRng) {
         let fault =
-            |actor, mishap| move |rng: &mut SmallRng| (actor, Work::Fault(mishap, rng.random()));
+            |actor, mishap| move |rng: &mut SeededRng| (actor, Work::Fault(mishap, rng.random()));
         if self.has_faults() {
             self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::FullDisks));
             self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::BusyDisk));
@@ -124,7 +124,7 @@ impl Plan {
         }
     }
 
-    fn add_chores(&mut self, rng: &mut SmallRng) {
+    fn add_chores(&mut self, rng: &mut SeededRng) {
         let is_postgres = self.dialect == Dialect::Postgres;
         if !rng.random_bool(if is_postgres { 0.8 } else { 0.3 }) {
             return;
@@ -141,7 +141,7 @@ impl Plan {
         self.scatter_chores(rng, 2, 2, |_| Chore::Analyze);
     }
 
-    fn add_read_committed(&mut self, rng: &mut SmallRng) {
+    fn add_read_committed(&mut self, rng: &mut SeededRng) {
         let pause = Duration::from_millis(pick(rng, &[0, 10, 100]));
         let has_requests = rng.random_bool(0.6);
         if has_requests {
@@ -163,9 +163,9 @@ impl Plan {
     }
 
     /// Adds changes of different rows. Their locks must stay exact, so memory is not scarce (Z23).
-    pub(crate) fn add_neighbours(&mut self, rng: &mut SmallRng, pause: Duration) {
+    pub(crate) fn add_neighbours(&mut self, rng: &mut SeededRng, pause: Duration) {
         self.sizes.lock_bytes = Sizes::REAL.lock_bytes;
-        let plot = |rng: &mut SmallRng, own: u8, _| {
+        let plot = |rng: &mut SeededRng, own: u8, _| {
             let mut id = || rng.random_range(0..PLOTS / NEIGHBOURS) * NEIGHBOURS + own;
             Work::Chore(Chore::Plot(vec![id(), id(), id(), id()], pause))
         };
@@ -174,10 +174,10 @@ impl Plan {
 
     fn scatter_chores(
         &mut self,
-        rng: &mut SmallRng,
+        rng: &mut SeededRng,
         clerk: u8,
         count: u32,
-        draw: impl Fn(&mut SmallRng) -> Chore,
+        draw: impl Fn(&mut SeededRng) -> Chore,
     ) {
         self.scatter(rng, 0.6, count, |rng| (Actor::Clerk(clerk), Work::Chore(draw(rng))));
     }
@@ -185,9 +185,9 @@ impl Plan {
     /// `draw` gets the index of the actor, and a number that no other task has.
     fn add_rounds(
         &mut self,
-        rng: &mut SmallRng,
+        rng: &mut SeededRng,
         actors: [Actor; 2],
-        draw: impl Fn(&mut SmallRng, u8, usize) -> Work,
+        draw: impl Fn(&mut SeededRng, u8, usize) -> Work,
     ) {
         for round in 0..ROUNDS {
             let start =

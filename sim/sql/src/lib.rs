@@ -49,8 +49,7 @@ use judge::Judge;
 use judge::records::{Attempt, Ending, Records};
 use plan::{BLACKOUT, Work};
 use proto::plant::Fault;
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use sim::history::Violation;
 use sim::internal::After;
 use sim::operator::Done;
@@ -59,6 +58,7 @@ use sim::scenario::Report;
 use sim::world::World;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use truetime::SeededRng;
 
 /// The planted faults that `everything` must find within [`SEEDS`], with their checkers.
 pub const CONTROLS: [(Fault, &str); 11] = [
@@ -286,7 +286,7 @@ fn simulate<F: Future>(
     })
 }
 
-fn pick<T: Copy>(rng: &mut SmallRng, items: &[T]) -> T {
+fn pick<T: Copy>(rng: &mut SeededRng, items: &[T]) -> T {
     items[rng.random_range(0..items.len())]
 }
 

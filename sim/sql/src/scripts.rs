@@ -4,10 +4,10 @@ use super::judge::model::{Key, N_LIMIT, Part, Row, Statement, Table, Tables, Ver
 use super::judge::records::Mode;
 use super::plan::{ApiStyle, Front, Manners, Script};
 use crate::pick;
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use sql::catalog::Dialect;
 use std::time::Duration;
+use truetime::SeededRng;
 
 /// The values of `a`, and all ids but those of notes, are below this number.
 pub const IDS: i64 = 6;
@@ -36,7 +36,7 @@ pub struct Scripts {
 }
 
 impl Scripts {
-    pub fn front(&self, rng: &mut SmallRng) -> Front {
+    pub fn front(&self, rng: &mut SeededRng) -> Front {
         if self.dialect == Dialect::Postgres && rng.random_bool(0.7) {
             return Front::Port(Manners { is_extended: rng.random(), copies: rng.random() });
         }
@@ -52,7 +52,7 @@ impl Scripts {
         pick(rng, &[Front::Session, Front::Library, api, api])
     }
 
-    pub fn snapshot(&self, rng: &mut SmallRng) -> Script {
+    pub fn snapshot(&self, rng: &mut SeededRng) -> Script {
         let mode = pick(rng, &[Mode::StrongSnapshot, Mode::StrongSnapshot, Mode::PastSnapshot]);
         let key = self.key(rng);
         let statements = (0..rng.random_range(1..=3)).map(|_| self.query(rng, key)).collect();
@@ -67,7 +67,7 @@ impl Scripts {
         }
     }
 
-    pub fn transaction(&self, rng: &mut SmallRng) -> Script {
+    pub fn transaction(&self, rng: &mut SeededRng) -> Script {
         let mode = pick(rng, &self.modes);
         let front = if mode == Mode::Import { Front::Library } else { self.front(rng) };
         let key = self.key(rng);
@@ -97,7 +97,7 @@ impl Scripts {
     /// Adds what only some front ends have: savepoints, and mutations around a key.
     fn add_extras(
         &self,
-        rng: &mut SmallRng,
+        rng: &mut SeededRng,
         statements: &mut Vec<Statement>,
         front: Front,
         mutated: Option<Key>,
@@ -117,7 +117,7 @@ impl Scripts {
         }
     }
 
-    fn query(&self, rng: &mut SmallRng, key: Key) -> Statement {
+    fn query(&self, rng: &mut SeededRng, key: Key) -> Statement {
         let changing = pick(rng, &self.changing);
         let statement = match rng.random_range(0..12) {
             0..=2 if Part::NAMED.contains(&changing) => Statement::Through(changing),
@@ -132,7 +132,7 @@ impl Scripts {
         if statement.is_known_to(self.dialect) { statement } else { Statement::Get(key) }
     }
 
-    fn change(&self, rng: &mut SmallRng, key: Key) -> Statement {
+    fn change(&self, rng: &mut SeededRng, key: Key) -> Statement {
         match if rng.random_bool(0.3) { self.favourite } else { rng.random_range(0..CHANGES) } {
             0 | 1 => Statement::Insert(self.rows(rng, key, 2)),
             2 | 3 => Statement::Upsert(self.rows(rng, key, 3)),
@@ -147,7 +147,7 @@ impl Scripts {
         }
     }
 
-    fn mutations(&self, rng: &mut SmallRng, key: Key) -> Statement {
+    fn mutations(&self, rng: &mut SeededRng, key: Key) -> Statement {
         let verbs =
             [Verb::Insert, Verb::Update, Verb::Update, Verb::Upsert, Verb::Upsert, Verb::Delete];
         let count = rng.random_range(1..=2);
@@ -163,30 +163,32 @@ impl Scripts {
     }
 
     /// Up to `count` rows of one table in the order of their keys, one of which is `key`.
-    fn rows(&self, rng: &mut SmallRng, key: Key, count: u32) -> Vec<(Key, Row)> {
+    fn rows(&self, rng: &mut SeededRng, key: Key, count: u32) -> Vec<(Key, Row)> {
         let mut rows = Tables::from([(key, row(rng))]);
         rows.extend((0..rng.random_range(0..count)).map(|_| (self.key_in(rng, key.0), row(rng))));
         rows.into_iter().collect()
     }
 
     /// Mostly the same key.
-    fn near(&self, rng: &mut SmallRng, key: Key) -> Key {
+    fn near(&self, rng: &mut SeededRng, key: Key) -> Key {
         if rng.random_bool(0.6) { key } else { self.key(rng) }
     }
 
-    fn key(&self, rng: &mut SmallRng) -> Key {
+    fn key(&self, rng: &mut SeededRng) -> Key {
         let table = pick(rng, &self.tables);
         self.key_in(rng, table)
     }
 
-    fn key_in(&self, rng: &mut SmallRng, table: Table) -> Key {
+    fn key_in(&self, rng: &mut SeededRng, table: Table) -> Key {
         let id = rng.random_range(0..if table == Table::Notes { NOTES } else { self.ids });
         Key(table, id, if table == Table::Items { rng.random_range(0..2) } else { 0 })
     }
 }
 
-fn row(rng: &mut SmallRng) -> Row {
-    let a = Some(rng.random_range(0..IDS)).filter(|_| rng.random_bool(0.7));
-    let n = Some(rng.random_range(0..N_LIMIT + 25)).filter(|_| rng.random_bool(0.9));
+fn row(rng: &mut SeededRng) -> Row {
+    let a = rng.random_range(0..IDS);
+    let a = rng.random_bool(0.7).then_some(a);
+    let n = rng.random_range(0..N_LIMIT + 25);
+    let n = rng.random_bool(0.9).then_some(n);
     Row { a, n }
 }

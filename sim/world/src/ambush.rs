@@ -8,7 +8,7 @@ use crate::step_checks::LeaderEvent;
 use crate::tally::Fault;
 use crate::world::World;
 use proto::{GroupId, NodeId};
-use rand::Rng;
+use rand::RngExt;
 
 impl World {
     /// The probability that an event triggers an ambush. If the `plot` option is set and the run

@@ -7,13 +7,13 @@ use crate::history::Violation;
 use crate::node::Action;
 use crate::world::World;
 use proto::{Key, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use spanserver::Server;
 use spanserver::disks::{Full, Shortage, Space};
 use spanserver::storage::WriteOp;
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 
 /// The space that a node keeps free. As a real reserve does, it holds many commits without portions. The
 /// largest of them stores the catalog of a restored database.
@@ -53,7 +53,7 @@ impl Disks {
 
 impl World {
     /// Leaves all disks little more than their reserve, for a time.
-    pub(crate) fn shrink_disks(&mut self, rng: &mut SmallRng) {
+    pub(crate) fn shrink_disks(&mut self, rng: &mut SeededRng) {
         let size = rng.random_range(0..3);
         let free = RESERVE_BYTES + rng.random_range(0..[300, 3_000, 4 * RESERVE_BYTES][size]);
         let until_ns = self.now_ns() + rng.random_range(1..=4) * self.options.outage_us * 1_000;
@@ -66,7 +66,7 @@ impl World {
         self.schedule(0, Action::LookAtDisks);
     }
 
-    pub(crate) fn make_disk_busy(&mut self, rng: &mut SmallRng, node: NodeId) {
+    pub(crate) fn make_disk_busy(&mut self, rng: &mut SeededRng, node: NodeId) {
         let for_us = rng.random_range(1..=self.options.outage_us);
         self.note(|| format!("{node} has a busy disk for {} ms", for_us / 1_000));
         self.disks.busy.insert(node, self.now_ns() + for_us * 1_000);

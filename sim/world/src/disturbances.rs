@@ -14,7 +14,7 @@ use proto::operation::Operation;
 use proto::peer::{PeerBody, PeerMessage};
 use proto::request::{Outcome, Reply, ReplyBody};
 use proto::{Command, GroupId, NodeId, Slot, TxnId, codec};
-use rand::Rng;
+use rand::RngExt;
 use spanserver::{Envelope, Message};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -14,7 +14,7 @@ use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
 use proto::request::{Found, ReadAt, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
-use rand::Rng;
+use rand::RngExt;
 use spanserver::storage::reads::execute_directly;
 use spanserver::storage::{Durability, Engine, Step, WriteOp};
 use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};

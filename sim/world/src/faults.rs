@@ -24,10 +24,10 @@ use crate::options::Lasting;
 use crate::tally::{Fault, FaultCount};
 use crate::world::{World, stream};
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use spanserver::storage::{Durability, Engine};
 use std::collections::BTreeSet;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use truetime::providers::Drift;
 
 /// The kinds of faults that recur at random intervals.
@@ -55,11 +55,11 @@ pub enum Damage {
 
 /// The fault injection state.
 pub(crate) struct Faults {
-    pub rng: SmallRng,
+    pub rng: SeededRng,
     /// The random stream for clocks that lose their bound.
-    clocks: SmallRng,
+    clocks: SeededRng,
     /// The random stream for graceful shutdowns.
-    pub closings: SmallRng,
+    pub closings: SeededRng,
     pub injecting: bool,
     counts: FaultCount,
     /// Nodes that stay down.
@@ -76,7 +76,7 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    pub fn new(rng: SmallRng, clocks: SmallRng, closings: SmallRng) -> Faults {
+    pub fn new(rng: SeededRng, clocks: SeededRng, closings: SeededRng) -> Faults {
         Faults {
             rng,
             clocks,

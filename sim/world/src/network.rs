@@ -3,14 +3,14 @@
 use crate::lines::Lines;
 use crate::options::Options;
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::{BTreeMap, BTreeSet};
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 
 /// The links between nodes, and the random number generator that decides the fate of each message.
 #[derive(Debug)]
 pub struct Network {
-    rng: SmallRng,
+    rng: SeededRng,
     /// Maps each cut link to its number of active cuts. A cut is one-way: no message gets from the
     /// first node to the second.
     cut: BTreeMap<(NodeId, NodeId), u32>,
@@ -30,7 +30,7 @@ pub struct Network {
 
 impl Network {
     /// Creates a network without cuts.
-    pub fn new(rng: SmallRng) -> Network {
+    pub fn new(rng: SeededRng) -> Network {
         Network {
             rng,
             cut: BTreeMap::new(),

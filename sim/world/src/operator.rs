@@ -14,13 +14,13 @@ use proto::layout::ROOT_PREFIX;
 use proto::operation::Operation;
 use proto::request::{GroupStatus, Members, ReplyBody};
 use proto::{GroupId, Key, KeyRange, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ClientClock, ClientConfig};
 
 /// Counts of the operator's actions.
@@ -97,7 +97,7 @@ pub enum Orders {
 /// The current order, shared between the run and its operator.
 pub type Desk = Arc<Mutex<Orders>>;
 
-fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
+fn pick<T: Copy>(rng: &mut SeededRng, of: &[T]) -> T {
     of[rng.random_range(0..of.len())]
 }
 
@@ -107,7 +107,7 @@ pub struct Operator {
     port: ClientPort,
     options: Options,
     nodes: Vec<NodeId>,
-    rng: SmallRng,
+    rng: SeededRng,
     desk: Desk,
     done: Arc<Mutex<Done>>,
     /// The node that lost its disk. The operator removes the node from its group, and may add it
@@ -281,7 +281,7 @@ impl Operator {
             self.port.sleep(Duration::from_millis(700)).await;
             for _ in 0..15 {
                 if self.port.damage(node, damage).await {
-                    self.lost = Some(node).filter(|_| damage == Damage::Wiped);
+                    self.lost = (damage == Damage::Wiped).then_some(node);
                     self.sleep_us(10_000, 400_000).await;
                     break;
                 }

@@ -5,10 +5,10 @@ use crate::scenario::Scenario;
 use crate::workloads::Kind as Work;
 use paxos::Limits;
 use proto::level::NEWEST;
-use rand::Rng;
+use rand::RngExt;
 use spanserver::{Levels, Settings};
 use std::fmt;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 
 /// The start of simulated time, in nanoseconds. The value is far above zero, so that clocks can be
 /// behind absolute time.
@@ -152,13 +152,13 @@ pub struct Options {
     pub safety_us: u64,
 }
 
-fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
+fn pick<T: Copy>(rng: &mut SeededRng, of: &[T]) -> T {
     of[rng.random_range(0..of.len())]
 }
 
 impl Options {
     /// Draws a run's options from its seeded random stream.
-    pub fn draw(scenario: Scenario, rng: &mut SmallRng) -> Options {
+    pub fn draw(scenario: Scenario, rng: &mut SeededRng) -> Options {
         let mut options = Options::bank(rng);
         options.scenario = scenario;
         if scenario != Scenario::Bank {
@@ -180,7 +180,7 @@ impl Options {
         options
     }
 
-    fn bank(rng: &mut SmallRng) -> Options {
+    fn bank(rng: &mut SeededRng) -> Options {
         let fast = pick(rng, &[50, 200, 1_000]);
         let mut options = Options {
             scenario: Scenario::Bank,
@@ -315,7 +315,7 @@ impl Options {
 
     /// Configures short leases, frequent faults and few clients, so that leaders change many times
     /// within a few seconds.
-    fn trouble(&mut self, rng: &mut SmallRng) {
+    fn trouble(&mut self, rng: &mut SeededRng) {
         self.nodes = pick(rng, &[3, 3, 5]);
         self.founders = self.nodes;
         self.groups = pick(rng, &[1, 1, 2]);
@@ -349,7 +349,7 @@ impl Options {
         self.operations = self.operations.min(fit as u32 + 2);
     }
 
-    fn follow_plot(&mut self, rng: &mut SmallRng) {
+    fn follow_plot(&mut self, rng: &mut SeededRng) {
         self.plot = true;
         self.ambush = 0.6;
         self.crash_every_us = pick(rng, &[0, 300_000]);
@@ -360,7 +360,7 @@ impl Options {
         }
     }
 
-    fn members(&mut self, rng: &mut SmallRng) {
+    fn members(&mut self, rng: &mut SeededRng) {
         if !self.plot && rng.random_bool(0.4) {
             self.follow_plot(rng);
         }
@@ -402,7 +402,7 @@ impl Options {
 
     /// Configures several groups and, in some runs, membership changes. All faults except lost
     /// disks can occur.
-    fn spread(&mut self, rng: &mut SmallRng) {
+    fn spread(&mut self, rng: &mut SeededRng) {
         self.groups = pick(rng, &[2, 3, 4]);
         self.nodes = pick(rng, &[3, 3, 4, 5]);
         self.founders = if self.nodes > 3 && rng.random_bool(0.5) { 3 } else { self.nodes };
@@ -457,7 +457,7 @@ impl Options {
 
     /// Configures three or four initial members, plus nodes that join later. The driver changes
     /// members, leaders and ranges.
-    fn placement(&mut self, rng: &mut SmallRng) {
+    fn placement(&mut self, rng: &mut SeededRng) {
         self.groups = pick(rng, &[1, 1, 2, 3]); // the driver creates more when these are full
         self.nodes = pick(rng, &[5, 6]);
         self.founders = pick(rng, &[3, 4]);
@@ -472,7 +472,7 @@ impl Options {
     }
 
     /// Configures a run in which clients use tables. The tables' ranges move between groups.
-    fn tables(&mut self, rng: &mut SmallRng) {
+    fn tables(&mut self, rng: &mut SeededRng) {
         self.move_every_us = pick(rng, &[100_000, 300_000, 1_000_000]);
         self.keys = pick(rng, &[6, 12, 24]);
         self.think_us = pick(rng, &[5_000, 20_000, 60_000]);
@@ -493,7 +493,7 @@ impl Options {
 
     /// Configures an upgrade that replaces every node's program under load. Some runs have no other
     /// faults that could keep a node from serving.
-    fn upgrade(&mut self, rng: &mut SmallRng) {
+    fn upgrade(&mut self, rng: &mut SeededRng) {
         self.level = 1;
         let program = pick(rng, &[1, 2]);
         self.levels = Levels { program, retain: program + 1, ..Levels::default() };
@@ -539,7 +539,7 @@ impl Options {
 
     /// Sets the point in two-phase commit at which leaders are disturbed, and makes random faults
     /// rarer.
-    fn crash_points(&mut self, rng: &mut SmallRng) {
+    fn crash_points(&mut self, rng: &mut SeededRng) {
         let points = match self.scenario {
             Scenario::CoordinatorCrash => &Point::COORDINATOR[..],
             _ => &Point::PARTICIPANT[..],
@@ -567,7 +567,7 @@ impl Options {
     }
 }
 
-fn limits(rng: &mut SmallRng) -> Limits {
+fn limits(rng: &mut SeededRng) -> Limits {
     let normal = Limits::default();
     if rng.random_bool(0.25) {
         return normal;

@@ -12,7 +12,7 @@ use crate::node::Action;
 use crate::tally::Fault;
 use crate::world::World;
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use spanserver::Input;
 
 impl World {

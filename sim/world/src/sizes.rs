@@ -8,7 +8,7 @@ use crate::world::{World, stream};
 use proto::NodeId;
 use proto::level::NEWEST;
 use proto::operation::Call;
-use rand::Rng;
+use rand::RngExt;
 use spanserver::Message;
 use std::collections::VecDeque;
 use txn::server::RequestId;

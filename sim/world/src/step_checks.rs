@@ -173,7 +173,7 @@ impl Watch {
         for (id, group) in server.groups() {
             self.compared.remove(&(node, id));
             let replica = group.replica();
-            let last = Some(replica.last()).filter(|_| !replica.is_in_repair());
+            let last = (!replica.is_in_repair()).then(|| replica.last());
             let replica_id = ReplicaId { node, group: id, seat: replica.seat() };
             let kept = self.durability.restarted(replica_id, replica.promised(), last);
             self.verdicts.take(absolute_ns, kept)?;

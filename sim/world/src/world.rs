@@ -25,7 +25,7 @@ use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
 use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spanserver::group::Group;
 use spanserver::storage::reads::{execute, execute_scan};
 use spanserver::storage::{Engine, Memory};
@@ -33,7 +33,7 @@ use spanserver::{Envelope, Input, Message, Places, Server, Settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use truetime::providers::{Drift, Simulated};
 use truetime::{ClockError, Interval, Timestamp, TrueTime};
 use txn::server::{Origin, ReadJob, RequestId, Scan};
@@ -74,9 +74,9 @@ pub struct World {
     /// Whether each client is in the region of one server.
     #[doc(hidden)]
     pub has_near_clients: bool,
-    pub(crate) disk: SmallRng,
+    pub(crate) disk: SeededRng,
     pub(crate) faults: Faults,
-    clocks: SmallRng,
+    clocks: SeededRng,
     executor: Executor,
     outbox: Arc<Mutex<Vec<Errand>>>,
     pub(crate) calls: Arc<Mutex<Calls>>,
@@ -157,8 +157,8 @@ fn claimed_ns(epsilon_ns: u64) -> u64 {
 }
 
 /// Returns the random stream for one part of the world, such as the network or the faults.
-pub fn stream(seed: u64, concern: u64) -> SmallRng {
-    SmallRng::seed_from_u64(seed ^ concern.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+pub fn stream(seed: u64, concern: u64) -> SeededRng {
+    SeededRng::seed_from_u64(seed ^ concern.wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
 impl World {

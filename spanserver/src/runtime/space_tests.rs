@@ -4,11 +4,11 @@ use super::{InProcess, Node, NodeConfig, TokioClock};
 use crate::storage::Rocks;
 use crate::{Settings, found};
 use proto::{Error, GroupId, Key, NodeId, Value};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use truetime::SeededRng;
 use truetime::TrueTime;
 use truetime::providers::Local;
 use txn::client::{Client, ClientConfig, HashPlacement, TimestampBound};
@@ -49,7 +49,7 @@ fn key(row: u64) -> Key {
 /// and a bound at which they exist.
 async fn insert_and_delete(client: &Client) -> (u64, TimestampBound) {
     let inserted = client.run(|txn| async move {
-        let mut rng = SmallRng::seed_from_u64(1);
+        let mut rng = SeededRng::seed_from_u64(1);
         for row in 0..ROWS {
             let value: Vec<u8> = (0..512).flat_map(|_| rng.random::<u64>().to_le_bytes()).collect();
             txn.put(key(row), Value::from(value));

@@ -7,13 +7,13 @@ use proto::operation::{Call, Operation};
 use proto::ranges::{RANGES_MAX, RangeRead};
 use proto::request::LockMode;
 use proto::{Error, GroupId, Key, KeyRange, NodeId, Page, Value};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spanserver::Settings;
 use spanserver::runtime::{InProcess, Node, NodeConfig, PAGE_BYTES_MAX, TokioClock};
 use spanserver::storage::Rocks;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use truetime::SeededRng;
 use truetime::TrueTime;
 use truetime::providers::Local;
 use txn::client::network::{Network, Sent};
@@ -115,7 +115,7 @@ async fn compare(
     pages
 }
 
-fn any_read(rng: &mut SmallRng) -> RangeRead {
+fn any_read(rng: &mut SeededRng) -> RangeRead {
     let bounds: Vec<usize> = (0..40).filter(|n| *n == 3 || rng.random_bool(0.2)).collect();
     let range = |two: &[usize]| KeyRange {
         start: key(two[0]),
@@ -136,7 +136,7 @@ async fn pages_have_the_stored_rows_and_the_own_writes() {
     for (seed, groups, accepts_terms) in [(1, 1, true), (2, 3, true), (3, 1, false), (4, 3, false)]
     {
         println!("seed {seed}");
-        let rng = &mut SmallRng::seed_from_u64(seed);
+        let rng = &mut SeededRng::seed_from_u64(seed);
         let folder = tempfile::tempdir().unwrap();
         let (_, client) = start(&folder, groups, accepts_terms);
         let mut model: Model = (0..40).step_by(2).map(|n| (key(n), "stored".into())).collect();
@@ -173,7 +173,7 @@ async fn pages_have_the_stored_rows_and_the_own_writes() {
 async fn a_filter_leaves_rows_out_unless_the_server_is_too_old() {
     for (seed, groups, accepts_terms) in [(1, 1, true), (2, 3, true), (3, 3, false)] {
         println!("seed {seed}");
-        let rng = &mut SmallRng::seed_from_u64(seed);
+        let rng = &mut SeededRng::seed_from_u64(seed);
         let folder = tempfile::tempdir().unwrap();
         let (_, client) = start(&folder, groups, accepts_terms);
         // Column 1 is a DATE from 0 to 9.

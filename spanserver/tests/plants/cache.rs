@@ -4,12 +4,12 @@ use crate::catches;
 use crate::storage::same;
 use proto::ranges::RangeRead;
 use proto::{GroupId, Key, KeyRange, Value};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spanserver::plants;
 use spanserver::storage::{CacheLimits, Durability, Engine, Memory, Rocks, WriteOp};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 /// The first key is empty, and every second key directly follows the one before it.
@@ -21,7 +21,7 @@ fn key(number: u8) -> Key {
 struct Trial<'e> {
     engine: &'e dyn Engine,
     model: Memory,
-    rng: SmallRng,
+    rng: SeededRng,
     keys: u8,
     value_bytes: usize,
     /// A key has one version at a timestamp.
@@ -105,7 +105,7 @@ fn compare(
     limit: usize,
 ) -> Result<(), String> {
     println!("seed {seed}");
-    let rng = SmallRng::seed_from_u64(seed);
+    let rng = SeededRng::seed_from_u64(seed);
     let mut trial =
         Trial { engine, model: Memory::new(), rng, keys, value_bytes, used: BTreeSet::new() };
     for now in 10..300 {

@@ -3,11 +3,11 @@
 use crate::catches;
 use proto::ranges::RangeRead;
 use proto::{GroupId, Key, KeyRange, Value};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use spanserver::storage::{Durability, Engine, Memory, Rocks, WriteOp};
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, Ordering};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 const SEED: u64 = 1;
@@ -34,7 +34,7 @@ pub fn same<T: PartialEq + Debug>(found: &T, expected: &T, what: impl Debug) -> 
     if found == expected { Ok(()) } else { Err(differs()) }
 }
 
-fn any_read(rng: &mut SmallRng) -> RangeRead {
+fn any_read(rng: &mut SeededRng) -> RangeRead {
     let start = rng.random_range(0..4) * 200;
     let ranges = match rng.random_range(0..3) {
         0 => vec![KeyRange::all()],
@@ -50,7 +50,7 @@ fn any_read(rng: &mut SmallRng) -> RangeRead {
 /// Writes and deletes runs of rows, and compares scans at recent timestamps.
 fn compare_scans(rocks: &Rocks) -> Result<(), String> {
     println!("seed {SEED}");
-    let rng = &mut SmallRng::seed_from_u64(SEED);
+    let rng = &mut SeededRng::seed_from_u64(SEED);
     let memory = Memory::new();
     for at in 1..=200_u64 {
         let first = rng.random_range(0..900);

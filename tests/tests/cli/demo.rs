@@ -209,7 +209,7 @@ fn three_nodes_serve_and_leave_nothing() {
     until("g1 has a leader", || demo.says(1, &["admin", "group", "1", "--locks"]));
 
     // Ctrl-C stops all of the demo's processes and removes the data.
-    let Demo { process, nodes, temporary } = demo;
+    let Demo { process, nodes, temporary, .. } = demo;
     let (_, code) = process.interrupt();
     assert_eq!(code, Some(0));
     assert!(!nodes.iter().any(Node::runs), "a node still runs");
@@ -258,7 +258,7 @@ fn leaders_go_where_they_are_told() {
 #[test]
 fn nodes_do_not_outlive_a_demo_that_is_killed() {
     let _one = alone_here();
-    let Demo { process, nodes, temporary: _temporary } = Demo::start(&[]);
+    let Demo { process, nodes, temporary: _temporary, .. } = Demo::start(&[]);
     process.kill();
     until("all nodes end", || !nodes.iter().any(Node::runs));
 }

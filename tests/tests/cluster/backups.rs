@@ -6,12 +6,12 @@ use crate::store::S3;
 use crate::support::skip::skip;
 use crate::support::{Ended, binary, run};
 use crate::work::Load;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
+use truetime::SeededRng;
 
 const RETENTION: Duration = Duration::from_secs(5);
 
@@ -43,7 +43,7 @@ fn change_and_dump(
     cluster: &Cluster,
     store: &S3,
     step: usize,
-    rng: &mut SmallRng,
+    rng: &mut SeededRng,
 ) -> (String, String) {
     let change = match step % 4 {
         0 => format!(
@@ -74,7 +74,7 @@ fn a_schedule_restores_twenty_times_although_its_store_and_its_server_fail() {
         cluster.member(node).within = store.environment();
     }
     cluster.found();
-    let (folder, mut rng) = (cluster.path(""), SmallRng::seed_from_u64(1));
+    let (folder, mut rng) = (cluster.path(""), SeededRng::seed_from_u64(1));
     fs::write(folder.join("key"), "k".repeat(32)).expect("a file");
     let options =
         format!("every = '1s', full_every = '10s', key_file = '{}'", folder.join("key").display());

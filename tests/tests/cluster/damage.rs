@@ -6,12 +6,12 @@ use crate::recipes::follow;
 use crate::support::{Universe, meridian, run};
 use crate::verdict::{Fault, judge};
 use crate::work::Load;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use truetime::SeededRng;
 
 const FILL: &str = "CREATE TABLE IF NOT EXISTS t (id INT64, s BYTES(MAX)) PRIMARY KEY (id);
     INSERT OR IGNORE INTO t
@@ -19,7 +19,7 @@ const FILL: &str = "CREATE TABLE IF NOT EXISTS t (id INT64, s BYTES(MAX)) PRIMAR
 const RIGHT_ROWS: &str = "SELECT COUNTIF(s = SHA512(CAST(id AS STRING))) AS n FROM t";
 
 /// Flips three bits of a database's largest table file, within these thousandths of its length.
-fn flip_bits(database: &Path, within: Range<u64>, rng: &mut SmallRng) {
+fn flip_bits(database: &Path, within: Range<u64>, rng: &mut SeededRng) {
     let files = fs::read_dir(database).expect("a folder").flatten().map(|file| file.path());
     let tables = files.filter(|file| file.extension().is_some_and(|kind| kind == "sst"));
     let sizes = tables.filter_map(|file| Some((file.metadata().ok()?.len(), file)));
@@ -43,7 +43,7 @@ fn bits_flip_on_two_of_three_servers() {
     cluster.command(&["admin", "compact"]).ok();
     let load = Load::start(&cluster);
     let fault = Fault::begins("bits flipped", "three bits in a file of each of two servers");
-    let mut rng = SmallRng::seed_from_u64(seed);
+    let mut rng = SeededRng::seed_from_u64(seed);
     [2, 3]
         .iter()
         .for_each(|node| flip_bits(&cluster.members[node].data.join("db"), 0..900, &mut rng));
@@ -62,7 +62,7 @@ fn bits_flip_on_two_of_three_servers() {
 fn salvage_reports_lost_rows_and_its_restore_mends_the_indexes() {
     let universe = Universe::with(1, &format!("{FILL}; CREATE INDEX by_id ON t (id DESC)"));
     run(meridian().args(["admin", "compact", "--data"]).arg(universe.data())).ok();
-    flip_bits(&universe.data().join("n1"), 100..300, &mut SmallRng::seed_from_u64(1));
+    flip_bits(&universe.data().join("n1"), 100..300, &mut SeededRng::seed_from_u64(1));
     let command =
         |line: &str| run(meridian().args(line.split(' ')).current_dir(universe.beside("")));
     command("salvage --data data --to saved").fails(&["--accept-loss"]);

@@ -50,11 +50,11 @@ mod round;
 pub use rate::Rate;
 pub use round::{Answer, Ask, Vote};
 
+use crate::SeededRng;
 use crate::bound::{Bound, Known, Synchronization};
 use crate::clock::{MasterSeen, Sources, Status, Verdict};
-use crate::internal::SmallRng;
 use crate::marzullo::{agree, span};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rate::Meter;
 use round::Round;
 use serde::{Deserialize, Serialize};
@@ -153,7 +153,7 @@ pub struct Daemon {
     config: DaemonConfig,
     /// Whether a round without a majority takes the span of the answers.
     spans: bool,
-    rng: SmallRng,
+    rng: SeededRng,
     round: Option<Round>,
     vote: Option<Vote>,
     /// The local time at which the next round starts, and the delay after that round.
@@ -189,7 +189,7 @@ impl Daemon {
             verdict: Verdict::Unknown,
         };
         Daemon {
-            rng: SmallRng::seed_from_u64(config.seed),
+            rng: SeededRng::seed_from_u64(config.seed),
             spans: false,
             round: None,
             vote: None,

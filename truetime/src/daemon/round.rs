@@ -3,7 +3,7 @@
 use super::MasterKind;
 use crate::Verdict;
 use crate::bound::{Synchronization, drift_ns};
-use rand::Rng;
+use rand::RngExt;
 
 /// A request to a master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,12 +82,12 @@ impl Round {
         }
     }
 
-    pub fn ask_all(&mut self, local_ns: u64, rng: &mut impl Rng) -> Vec<Ask> {
+    pub fn ask_all(&mut self, local_ns: u64, rng: &mut impl RngExt) -> Vec<Ask> {
         self.ask(local_ns, rng, |_| true)
     }
 
     /// Retries the silent masters halfway through the round, in case a datagram was lost.
-    pub fn ask_again(&mut self, local_ns: u64, rng: &mut impl Rng) -> Vec<Ask> {
+    pub fn ask_again(&mut self, local_ns: u64, rng: &mut impl RngExt) -> Vec<Ask> {
         if self.again_at_ns.is_none_or(|at_ns| local_ns < at_ns) {
             return Vec::new();
         }
@@ -98,7 +98,7 @@ impl Round {
     fn ask(
         &mut self,
         local_ns: u64,
-        rng: &mut impl Rng,
+        rng: &mut impl RngExt,
         predicate: impl Fn(&Option<BestAnswer>) -> bool,
     ) -> Vec<Ask> {
         let masters = self.best.iter().enumerate().filter(|(_, best)| predicate(best));

@@ -20,7 +20,7 @@ const HONEST: Master = Master { off_ns: 0, uncertainty_ns: US, silent: false };
 /// A daemon with a simulated local clock, masters and absolute time.
 struct Bench {
     daemon: Daemon,
-    rng: SmallRng,
+    rng: SeededRng,
     absolute_ns: u64,
     /// The local clock reading, in nanoseconds.
     local_ns: f64,
@@ -48,7 +48,7 @@ impl Bench {
         change(&mut config);
         Bench {
             daemon: Daemon::new(config),
-            rng: SmallRng::seed_from_u64(8),
+            rng: SeededRng::seed_from_u64(8),
             absolute_ns: 1_000_000 * S,
             local_ns: 5e9,
             rate_ppm: 0.0,
@@ -484,7 +484,7 @@ proptest! {
             config.poll_ns = poll_s * S;
         });
         bench.rate_ppm = rate_ppm;
-        bench.rng = SmallRng::seed_from_u64(seed);
+        bench.rng = SeededRng::seed_from_u64(seed);
         bench.delay_ns = (50 * US, longest_us * US);
         bench.loss = if seed % 2 == 0 { loss } else { 0.0 };
         let mut read = 0u64;

@@ -1,7 +1,6 @@
 //! Reads and writes key files.
 
 use crate::key::{Key, KeyError};
-use rand::SeedableRng;
 use rand::rngs::StdRng;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -50,7 +49,7 @@ pub fn read_key_file(path: &Path) -> Result<Key, KeyFileError> {
 /// Fails if the file already exists ([`io::ErrorKind::AlreadyExists`]) or cannot be written.
 pub fn new_key_file(path: &Path) -> io::Result<Key> {
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-    let key = Key::draw(&mut StdRng::from_os_rng());
+    let key = Key::draw(&mut rand::make_rng::<StdRng>());
     file.write_all(format!("{}\n", key.to_hex()).as_bytes())?;
     file.sync_all()?;
     Ok(key)

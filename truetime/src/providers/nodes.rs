@@ -221,7 +221,7 @@ mod tests {
     use crate::Timestamp;
     use crate::providers::vm_clock::page;
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     const MS: u64 = 1_000_000;
 

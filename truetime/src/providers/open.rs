@@ -9,8 +9,8 @@ use crate::daemon::DaemonConfig;
 use crate::key::Key;
 use crate::spec::{Adjustment, ClockChoice, ClockSpec, SimulatedSpec};
 use crate::{Clock, TrueTime};
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
 use std::fmt;
 use std::path::Path;
 use thiserror::Error;
@@ -65,7 +65,7 @@ pub fn open_choice(choice: &ClockChoice, host: HostTime) -> Result<Opened, OpenC
                     key.map_err(|error| lacks(&format_args!("key file {path}: {error}")))?
                 }
             };
-            let seed = StdRng::from_os_rng().random();
+            let seed = rand::make_rng::<StdRng>().random();
             let daemon = DaemonConfig {
                 poll_ns: masters.poll_ms.saturating_mul(1_000_000),
                 drift_ppm: masters.drift_ppm,

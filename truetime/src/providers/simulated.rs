@@ -6,7 +6,7 @@ use super::host::HostTime;
 use crate::spec::SimulatedSpec;
 use crate::{Clock, ClockError, Interval, Reading, Sources, Status};
 use arc_swap::ArcSwap;
-use rand::Rng;
+use rand::RngExt;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -65,7 +65,7 @@ pub enum Drift {
 
 impl Drift {
     /// Generates a random deviation that always stays within `±epsilon_ns`.
-    pub fn honest(rng: &mut impl Rng, epsilon_ns: u64) -> Drift {
+    pub fn honest(rng: &mut impl RngExt, epsilon_ns: u64) -> Drift {
         let bound = i64::try_from(epsilon_ns).unwrap_or(i64::MAX);
         if rng.random_bool(0.5) {
             Drift::Constant { offset_ns: rng.random_range(-bound..=bound) }
@@ -292,14 +292,14 @@ impl fmt::Debug for Simulated {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::SeededRng;
     use crate::Timestamp;
-    use crate::internal::SmallRng;
     use rand::SeedableRng;
 
     #[test]
     fn honest_schedules_contain_absolute_time() {
         for seed in 0..200 {
-            let mut rng = SmallRng::seed_from_u64(seed);
+            let mut rng = SeededRng::seed_from_u64(seed);
             let drift = Drift::honest(&mut rng, 4_000_000);
             let absolute = Arc::new(AtomicU64::new(0));
             let clock = Simulated::new(absolute.clone(), drift, 4_000_000);

@@ -97,13 +97,13 @@ use options::too_late;
 use parking_lot::Mutex;
 use proto::request::{Age, Receipt};
 use proto::{Error, TxnId};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use router::Router;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use truetime::{Interval, Timestamp};
 
 /// The delay before retrying a group that does not hold the requested keys yet.
@@ -205,7 +205,7 @@ pub(crate) struct Inner {
     pub(crate) config: ClientConfig,
     pub(crate) sizes: Sizes,
     seq: AtomicU64,
-    rng: Mutex<SmallRng>,
+    rng: Mutex<SeededRng>,
     observer: OnceLock<Observer>,
 }
 
@@ -283,7 +283,7 @@ impl Client {
     ) -> Client {
         let sizes = network.sizes();
         let router = Router::over(network, clock.clone(), placement.clone(), &config);
-        let rng = Mutex::new(SmallRng::seed_from_u64(config.seed));
+        let rng = Mutex::new(SeededRng::seed_from_u64(config.seed));
         let (seq, observer) = (AtomicU64::new(1), OnceLock::new());
         let inner = Inner { router, clock, placement, config, sizes, seq, rng, observer };
         Client { inner: Arc::new(inner) }

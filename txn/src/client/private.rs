@@ -231,13 +231,14 @@ impl ReadWrite {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::{Rng, SeedableRng, rngs::SmallRng};
+    use rand::{RngExt, SeedableRng};
+    use truetime::SeededRng;
 
     #[test]
     fn layers_give_the_pages_of_one_map() {
         let key = |number: u8| Key::copy_from_slice(&[1, number]);
         for seed in 0..20 {
-            let mut random = SmallRng::seed_from_u64(seed);
+            let mut random = SeededRng::seed_from_u64(seed);
             let rows = PrivateRows::new(KeyRange::prefix(&[1]), Box::new(|_| Ok(())));
             let (mut seen, mut model) = (rows.seen(), BTreeMap::new());
             for step in 0..60_u8 {

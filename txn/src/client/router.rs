@@ -29,15 +29,15 @@ use proto::plant::has_fault;
 use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use round_trips::RoundTrips;
 use routes::Routes;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 
 /// The delay before retrying a group that has no leader.
 const RETRY_PAUSE_MS: u64 = 5;
@@ -96,7 +96,7 @@ pub struct Router {
     round_trips: Mutex<RoundTrips>,
     sightings: Mutex<BTreeMap<GroupId, Sightings>>,
     /// The random number generator for pause jitter.
-    rng: Mutex<SmallRng>,
+    rng: Mutex<SeededRng>,
     attempt: Duration,
     attempt_max: Duration,
     operation: Duration,
@@ -125,7 +125,7 @@ impl Router {
             sightings: Mutex::default(),
             // Use a separate random number generator, so that the router's pauses do not change the
             // client's other random numbers.
-            rng: Mutex::new(SmallRng::seed_from_u64(config.seed.wrapping_add(1))),
+            rng: Mutex::new(SeededRng::seed_from_u64(config.seed.wrapping_add(1))),
             attempt: Duration::from_millis(config.attempt_ms),
             attempt_max: Duration::from_millis(config.attempt_ms_max),
             operation: Duration::from_millis(config.operation_ms),

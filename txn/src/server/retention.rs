@@ -60,7 +60,7 @@ impl Manager {
     /// The oldest timestamp for which the group needs versions. Versions that were superseded
     /// before it may be collected. `None` means that only the newest version of each key is needed.
     pub fn needed_from(&self) -> Option<Timestamp> {
-        Some(self.replicated.horizon).filter(|_| self.has_history())
+        self.has_history().then_some(self.replicated.horizon)
     }
 
     fn has_history(&self) -> bool {

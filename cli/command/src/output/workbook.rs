@@ -117,7 +117,7 @@ fn exact_number(value: &Value) -> Option<f64> {
                 exact.trim_start_matches(['-', '0', '.']).bytes().filter(u8::is_ascii_digit);
             let number: f64 = text.parse().ok()?;
             let count = digits.count();
-            Some(number).filter(|_| count == 0 || count <= DIGITS_MAX && number.is_normal())?
+            (count == 0 || count <= DIGITS_MAX && number.is_normal()).then_some(number)?
         }
         _ => return None,
     };

@@ -23,7 +23,7 @@ const HEAD_LINES: usize = 20;
 const COMMENTS_MAX: usize = 10_000;
 pub const COMMENT: &str =
     "skipped as a comment, because it begins with # and has other cells than the header";
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The separator of a file with one column. No text has this control character.
 const NO_DELIMITER: u8 = 0x1f;
 const QUOTES: [Quote; 2] = [Quote(Some(b'"')), Quote(Some(b'\''))];

@@ -295,7 +295,7 @@ fn words(mut rule: &'static str) -> Vec<&'static str> {
             _ => first.len_utf8(),
         };
         let (word, rest) = rule.split_at(length);
-        words.extend(Some(word).filter(|_| !first.is_whitespace()));
+        words.extend((!first.is_whitespace()).then_some(word));
         rule = rest;
     }
     words

@@ -77,7 +77,7 @@ fn short_path(folder: &Path) -> io::Result<(File, PathBuf)> {
 
 /// Writes the backups that are asked for, one at a time.
 pub async fn serve(socket: Option<Socket>, universe: &Universe) -> Infallible {
-    let Some(socket) = socket else { return future::pending().await };
+    let Some(socket) = socket else { match future::pending::<Infallible>().await {} };
     loop {
         let Ok((stream, _)) = socket.listener.accept().await else {
             sleep(REPORT_EVERY).await; // the process is out of file descriptors

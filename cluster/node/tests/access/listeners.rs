@@ -83,7 +83,12 @@ impl Caller<'_> {
             |file: &str| CertificateDer::from_pem_file(self.authority.path(file)).expect("PEM");
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate("ca.crt")).expect("an authority");
-        let builder = rustls::ClientConfig::builder().with_root_certificates(roots);
+        let builder = rustls::ClientConfig::builder_with_provider(
+            rustls::crypto::aws_lc_rs::default_provider().into(),
+        )
+        .with_safe_default_protocol_versions()
+        .expect("the usual versions")
+        .with_root_certificates(roots);
         let mut config = if proof == Proof::Certificate {
             let name = self.name;
             let key = PrivateKeyDer::from_pem_file(self.authority.path(&format!("{name}.key")));

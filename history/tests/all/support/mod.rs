@@ -7,10 +7,10 @@
 use bytes::Bytes;
 use history::{Cell, Ending, Kind, Operation};
 use proto::TxnId;
-use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 /// The size and kind of a history.
@@ -49,7 +49,7 @@ pub fn large(transactions: usize) -> Shape {
 
 /// Generates a correct history, with the transactions in the order in which they began.
 pub fn good(seed: u64, shape: Shape) -> Vec<Operation> {
-    let mut rng = SmallRng::seed_from_u64(seed);
+    let mut rng = SeededRng::seed_from_u64(seed);
     let mut ops = skeletons(&mut rng, shape);
     fill(&mut rng, shape, &mut ops);
     let mut ops: Vec<Operation> = ops.into_iter().map(|(_, op)| op).collect();
@@ -60,7 +60,7 @@ pub fn good(seed: u64, shape: Shape) -> Vec<Operation> {
 
 /// Randomly picks each transaction's client and times, and the instant in microseconds at which it
 /// takes effect.
-fn skeletons(rng: &mut SmallRng, shape: Shape) -> Vec<(u64, Operation)> {
+fn skeletons(rng: &mut SeededRng, shape: Shape) -> Vec<(u64, Operation)> {
     let mut free_ns = vec![1_000_000_u64; shape.clients as usize];
     let mut floor_us = vec![0_u64; shape.clients as usize];
     let mut taken = BTreeSet::new();
@@ -116,14 +116,14 @@ fn skeletons(rng: &mut SmallRng, shape: Shape) -> Vec<(u64, Operation)> {
 }
 
 /// Fills in reads and writes, as if the transactions ran serially in timestamp order.
-fn fill(rng: &mut SmallRng, shape: Shape, ops: &mut [(u64, Operation)]) {
+fn fill(rng: &mut SeededRng, shape: Shape, ops: &mut [(u64, Operation)]) {
     let keys: Vec<Bytes> = (0..shape.keys).map(|n| format!("k{n}").into()).collect();
     ops.sort_by_key(|(at_us, op)| (*at_us, op.kind != Kind::ReadWrite));
     let mut store: BTreeMap<Bytes, Cell> = BTreeMap::new();
     for (_, op) in ops {
         let touched = rng.random_range(1..=4.min(keys.len()));
         let locked_read = op.kind == Kind::ReadWrite && rng.random_bool(0.1);
-        for place in keys.choose_multiple(rng, touched).cloned().collect::<Vec<_>>() {
+        for place in keys.sample(rng, touched).cloned().collect::<Vec<_>>() {
             let before = store.get(&place);
             let writes = op.kind == Kind::ReadWrite && !locked_read && rng.random_bool(0.6);
             let is_list = place.len() > 1 && (place[place.len() - 1] - b'0').is_multiple_of(3);
@@ -152,7 +152,7 @@ fn fill(rng: &mut SmallRng, shape: Shape, ops: &mut [(u64, Operation)]) {
 
 /// Gives some reads a later timestamp, which may be ahead of absolute time. No write to the same
 /// keys falls between the old and new timestamps.
-fn run_ahead(rng: &mut SmallRng, ops: &mut [Operation]) {
+fn run_ahead(rng: &mut SeededRng, ops: &mut [Operation]) {
     let mut versions: BTreeMap<&Bytes, Vec<u64>> = BTreeMap::new();
     let owned: Vec<(u64, Operation)> = ops
         .iter()

@@ -9,7 +9,7 @@ use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use sim::history::Violation;
 use sim::options::Options;
 use sim::run::guarded;

@@ -9,11 +9,11 @@ use crate::report::{Axis, Chart, Style, Table, number};
 use crate::statistics::percentile;
 use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
-use rand::Rng;
+use rand::RngExt;
 use sim::world::stream;
 use std::ops::Range;
+use truetime::SeededRng;
 use truetime::daemon::{Daemon, DaemonConfig};
-use truetime::internal::SmallRng;
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "epsilon-fleet",
@@ -73,7 +73,7 @@ struct Host<'s> {
     drift: f64,
     /// The queueing delay of the current poll. Its requests share the machine's link.
     queue_ms: f64,
-    rng: SmallRng,
+    rng: SeededRng,
 }
 
 impl Host<'_> {

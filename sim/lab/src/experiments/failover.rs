@@ -11,7 +11,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::operation::Operation;
 use proto::{GroupId, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use sim::history::Violation;
 use sim::options::Options;
 use sim::run::guarded;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use proto::request::LockMode;
 use proto::{Error, GroupId};
-use rand::Rng;
+use rand::RngExt;
 use sim::history::Violation;
 use sim::options::Options;
 use sim::run::guarded;

@@ -12,7 +12,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::request::LockMode;
 use proto::{GroupId, Key, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use sim::history::Violation;
 use sim::internal::Replicas;
 use sim::options::Options;

@@ -45,7 +45,7 @@ impl Subject {
         Subject {
             name: name.into(),
             client: operation.client,
-            txn: Some(operation.txn).filter(|_| operation.kind == Kind::ReadWrite),
+            txn: (operation.kind == Kind::ReadWrite).then_some(operation.txn),
             began_ns: operation.began_ns,
             ended_ns: Some(operation.ended_ns).filter(|ns| *ns != u64::MAX),
             at: operation.at(),

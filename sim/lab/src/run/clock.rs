@@ -4,12 +4,12 @@ use super::course::{Look, Notes};
 use crate::poller::{Content, Environment, Poller};
 use crate::scenario::{ClockSettings, Event, Happening, Quantity, Role, Route, Scenario};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use truetime::SeededRng;
 use truetime::Status;
 use truetime::daemon::{Daemon, DaemonConfig};
-use truetime::internal::SmallRng;
 use truetime::{Bound, ClockError, Interval};
 
 pub const PROVIDER: &str = "scenario";
@@ -135,11 +135,11 @@ struct Host {
     schedule: Arc<Schedule>,
     machine: usize,
     first_master: usize,
-    rng: SmallRng,
+    rng: SeededRng,
 }
 
 impl PhysicalClock {
-    pub fn new(schedule: Arc<Schedule>, machine: usize, rng: SmallRng) -> PhysicalClock {
+    pub fn new(schedule: Arc<Schedule>, machine: usize, rng: SeededRng) -> PhysicalClock {
         let first_master = schedule.scenario.machines.partition_point(|it| it.role != Role::Master);
         let mut host = Host { schedule, machine, first_master, rng };
         PhysicalClock {

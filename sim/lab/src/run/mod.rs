@@ -42,7 +42,7 @@ use network::{Links, OPERATOR};
 use parking_lot::Mutex;
 use proto::operation::Operation;
 use proto::{GroupId, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use sim::executor::ClientPort;
 use sim::internal::{Notebook, Party, Replicas};
 use sim::options::Options;
@@ -51,9 +51,9 @@ use std::cell::RefCell;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
 use truetime::TrueTime;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ClientClock, ClientConfig, Placement, TimestampBound};
 
 /// How often the clocks are sampled in a run. Each sample is a step of the progress.
@@ -280,7 +280,7 @@ impl<'s> Run<'s> {
     async fn repeat(
         &self,
         client: u32,
-        mut round: impl AsyncFnMut(&mut SmallRng) -> Result<(), Halt>,
+        mut round: impl AsyncFnMut(&mut SeededRng) -> Result<(), Halt>,
     ) -> Result<(), Halt> {
         let mut rng = stream(self.seed, FIRST_CLIENT_STREAM + u64::from(client));
         let workload = &self.scenario.workload;

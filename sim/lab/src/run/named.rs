@@ -7,10 +7,10 @@ use futures::future::{join, join_all, try_join_all};
 use history::Kind;
 use proto::request::LockMode;
 use proto::{GroupId, Key};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use std::slice::from_ref;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use txn::client::{Placement, TimestampBound};
 
 pub async fn work(run: &Run<'_>, named: Named) -> Result<(), Halt> {
@@ -53,7 +53,7 @@ async fn round(
     named: Named,
     team: &[Session<'_>],
     rows: &[Key],
-    rng: &mut SmallRng,
+    rng: &mut SeededRng,
 ) {
     let groups = run.scenario.groups.len();
     let first = rng.random_range(0..rows.len());
@@ -90,7 +90,7 @@ async fn round(
 /// Two clients write two rows, one after the other. They tell each other outside of the database,
 /// so only clocks can order the writes. A slow reader reads one row before and one after them, and
 /// must not see only the second write. A new reader must see both.
-async fn causal_reverse(run: &Run<'_>, team: &[Session<'_>], rows: [Key; 2], rng: &mut SmallRng) {
+async fn causal_reverse(run: &Run<'_>, team: &[Session<'_>], rows: [Key; 2], rng: &mut SeededRng) {
     let mut team: Vec<&Session<'_>> = team.iter().collect();
     team.shuffle(rng);
     let slow = team[0].start_reading(TimestampBound::Strong, &rows[..1]).await;

@@ -6,7 +6,7 @@ use crate::scenario::{Happening, Machine, Quantity, Role, Route};
 use parking_lot::Mutex;
 use proto::NodeId;
 use proto::operation::Call;
-use rand::Rng;
+use rand::RngExt;
 use sim::internal::{Party, Surroundings};
 use sim::keepers::Hardware;
 use sim::world::World;
@@ -14,8 +14,8 @@ use sim::world::stream;
 use spanserver::group::Group;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use truetime::{ClockError, Status};
 
 /// The client that sets the cluster up. It is beside the first server, and no fault affects it.
@@ -39,8 +39,8 @@ pub struct Links {
     schedule: Arc<Schedule>,
     pub clocks: BTreeMap<Party, ProcessClock>,
     pub machines: BTreeMap<Party, usize>,
-    rng: Mutex<SmallRng>,
-    losses: Mutex<SmallRng>,
+    rng: Mutex<SeededRng>,
+    losses: Mutex<SeededRng>,
     /// When the last message of each link arrives. Like TCP, a link keeps the order.
     last_ns: Mutex<BTreeMap<(Party, Party), u64>>,
 }

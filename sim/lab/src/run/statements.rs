@@ -9,12 +9,12 @@ use crate::scenario::{
 };
 use futures::future::{join_all, try_join, try_join_all};
 use proto::request::Age;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use sql::{Database, Databases, Error, ErrorKind, MAIN, Params, Value};
 use std::cell::Cell;
 use std::sync::Arc;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use txn::client::{Client, SharedLayout, TimestampBound};
 
 /// The number of rows that the result of a step shows.
@@ -154,7 +154,7 @@ fn only_reads(database: &Database, script: &Script) -> Result<bool, Halt> {
     })
 }
 
-fn draw(transaction: &Transaction, round: i64, rng: &mut SmallRng) -> Params {
+fn draw(transaction: &Transaction, round: i64, rng: &mut SeededRng) -> Params {
     let mut value = |draw: &Draw| match draw {
         Draw::Between(range) => Value::Int64(rng.random_range(range.clone())),
         Draw::OneOf(values) => constant(&values[rng.random_range(0..values.len())]),

@@ -4,7 +4,7 @@ use super::changes::{Change, Place, value_at};
 use super::document::{Node, Result, Section};
 use super::quantities::{DELAY_MAX, DELAY_MIN};
 use super::{MS, Quantity};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 
 pub const KEYS: &[&str] =
@@ -61,7 +61,7 @@ pub struct Route {
 
 impl Network {
     /// Draws the delay of one message.
-    pub fn delay_ns(&self, route: Route, rng: &mut impl Rng) -> u64 {
+    pub fn delay_ns(&self, route: Route, rng: &mut impl RngExt) -> u64 {
         let [from, to] = route.regions;
         let fixed_ns = self.on(route, Quantity::Delay, self.delays_ns[from][to] as f64);
         let late = self.on(route, Quantity::Jitter, self.jitter) * rng.random::<f64>();

@@ -4,7 +4,7 @@ use super::clocks::OFFSET_MAX;
 use super::document::{Node, Result, Value};
 use super::workload::ITEMS_MAX;
 use super::{DURATION_MAX, MS, SECOND};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use std::f64::consts::TAU;
 use std::ops::RangeInclusive;
@@ -88,7 +88,7 @@ impl Quantity {
     }
 
     /// Reads a value, a list to choose from, a range, or a normal distribution.
-    pub fn draw(self, node: &Node, rng: &mut impl Rng) -> Result<f64> {
+    pub fn draw(self, node: &Node, rng: &mut impl RngExt) -> Result<f64> {
         let limits = self.limits();
         if !matches!(node.value, Value::Table(_)) {
             let items = node.items(ITEMS_MAX)?.iter();

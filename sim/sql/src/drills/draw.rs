@@ -9,14 +9,14 @@ use crate::draw::{servers, subset};
 use crate::extras::{EXTRAS_STREAM, sizes};
 use crate::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use crate::{GROUPS, SETUP_STREAM, pick};
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use sim::internal::Death;
 use sim::internal::Mishap;
 use sim::options::Lasting;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
+use truetime::SeededRng;
 
 const ROUND_TRIP: Duration = Duration::from_millis(1);
 /// A new change stream waits for the schema leases. The writers go on for so much longer.
@@ -66,7 +66,7 @@ impl Plan {
     }
 
     /// Narrow locks matter only while transactions overlap, so all writers begin a round together.
-    fn add_exercises(&mut self, rng: &mut SmallRng, drill: Drill, rounds: u32) {
+    fn add_exercises(&mut self, rng: &mut SeededRng, drill: Drill, rounds: u32) {
         let (writers, spreads_ms) = match drill {
             Drill::Sql | Drill::Migrations | Drill::Vectors => (2..=4, [2, 10, 50]),
             Drill::Streams => (1..=3, [2, 10, 50]),
@@ -86,9 +86,9 @@ impl Plan {
     }
 
     /// Each fault and each move interrupts a transaction.
-    fn add_trouble(&mut self, rng: &mut SmallRng) {
+    fn add_trouble(&mut self, rng: &mut SeededRng) {
         let starts = Vec::from_iter(self.tasks.iter().map(|task| task.at));
-        let mut interrupt = |actor, counts: &[u32], draw: &dyn Fn(&mut SmallRng) -> Work| {
+        let mut interrupt = |actor, counts: &[u32], draw: &dyn Fn(&mut SeededRng) -> Work| {
             for _ in 0..pick(rng, counts) {
                 let at = pick(rng, &starts) + rng.random_range(Duration::ZERO..10 * ROUND_TRIP);
                 self.tasks.push(Task { actor, at, work: draw(rng), death: None });
@@ -105,7 +105,7 @@ impl Plan {
     }
 
     /// Some clients die in their transactions, and the holder of an advisory lock may be cut off.
-    fn add_deaths(&mut self, rng: &mut SmallRng) {
+    fn add_deaths(&mut self, rng: &mut SeededRng) {
         for task in &mut self.tasks {
             let Work::Request(Request { kind, .. }) = task.work else { continue };
             let (chance, messages) =
@@ -127,7 +127,7 @@ impl Plan {
     }
 
     /// Two processes run the job beside the writers, and one may rebuild the index.
-    fn add_balancing(&mut self, rng: &mut SmallRng) {
+    fn add_balancing(&mut self, rng: &mut SeededRng) {
         self.sizes.portion_keys = self.sizes.portion_keys.min(16);
         let starts = Vec::from_iter(self.tasks.iter().map(|task| task.at));
         for at in starts.iter().step_by(3) {
@@ -147,7 +147,7 @@ impl Plan {
 
     /// The stream begins among the first writes, and gets lanes while they go on. Its reader stops and
     /// resumes a few times.
-    fn add_replication(&mut self, rng: &mut SmallRng) {
+    fn add_replication(&mut self, rng: &mut SeededRng) {
         let at = rng.random_range(Duration::ZERO..self.span / 8);
         for _ in 0..rng.random_range(2..=4) {
             let work = Work::Replicate { batches: rng.random_range(1..20) };
@@ -162,7 +162,7 @@ impl Plan {
 
 impl Exercise {
     /// Draws a few statements. Except in `sql`, most are about the same row, and some changes are undone.
-    fn draw(rng: &mut SmallRng, drill: Drill) -> Exercise {
+    fn draw(rng: &mut SeededRng, drill: Drill) -> Exercise {
         let is_focused = drill != Drill::Sql;
         let reading = (!rng.random_bool(if is_focused { 0.9 } else { 0.6 })).then(|| {
             let earlier = rng.random_range(0..100);
@@ -203,7 +203,7 @@ impl Exercise {
     }
 }
 
-fn draw_arguments(rng: &mut SmallRng) -> Arguments {
+fn draw_arguments(rng: &mut SeededRng) -> Arguments {
     let source = rng.random_range(0..ACCOUNTS);
     let target = (source + rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
     Arguments { owner: rng.random_range(0..OWNERS), source, target }

@@ -9,14 +9,14 @@ use crate::fronts::port::Client;
 use crate::pick;
 use crate::plan::{Manners, Task};
 use futures::future::{Either, select};
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use sim::history::Violation;
 use sql::Database;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 
 pub const SCHEMA: &[&str] = &[
     "ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'",
@@ -92,7 +92,7 @@ impl Kind {
 }
 
 impl Request {
-    pub fn draw(rng: &mut SmallRng, id: usize) -> Request {
+    pub fn draw(rng: &mut SeededRng, id: usize) -> Request {
         let kind = match rng.random_range(0..32) {
             0..2 => Kind::Batch { source: rng.random_range(0..4), target: rng.random_range(0..4) },
             2..7 => Kind::Transfer {

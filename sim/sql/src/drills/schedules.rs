@@ -6,11 +6,11 @@
 use crate::cast::Cast;
 use crate::fronts::Stop;
 use crate::fronts::port::Client;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sim::history::Violation;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use truetime::SeededRng;
 
 const ROW_MODES: [&str; 4] = ["KEY SHARE", "SHARE", "NO KEY UPDATE", "UPDATE"];
 /// Each mode with those that it conflicts with, as PostgreSQL's manual has them.
@@ -39,7 +39,7 @@ enum Lock {
 pub struct Grants(BTreeMap<usize, Vec<(Lock, Vec<String>)>>);
 
 impl Lock {
-    fn draw(rng: &mut SmallRng) -> Lock {
+    fn draw(rng: &mut SeededRng) -> Lock {
         let id = rng.random_range(0..2);
         match rng.random_range(0..10) {
             0..5 => Lock::Row { id, mode: rng.random_range(0..ROW_MODES.len()) },
@@ -93,7 +93,7 @@ impl Cast<'_> {
         seed: u64,
         pause: Duration,
     ) -> Result<(), Stop> {
-        let (rng, mut kept) = (&mut SmallRng::seed_from_u64(seed), Vec::new());
+        let (rng, mut kept) = (&mut SeededRng::seed_from_u64(seed), Vec::new());
         for _ in 0..rng.random_range(1..=3) {
             let lock = Lock::draw(rng);
             if rng.random_bool(0.2) {

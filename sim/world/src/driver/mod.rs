@@ -22,12 +22,12 @@ use placement::{Action, Cause, Situation, Step, plan};
 use proto::operation::Operation;
 use proto::universe::NodeState;
 use proto::{GroupId, KeyRange, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ClientClock, ClientConfig};
 use view::ClusterView;
 
@@ -51,7 +51,7 @@ pub struct Driver {
     /// The client that moves keys.
     mover: Client,
     port: ClientPort,
-    rng: SmallRng,
+    rng: SeededRng,
     desk: Desk,
     done: Arc<Mutex<Done>>,
     moving: Moving,

@@ -6,12 +6,12 @@
 use super::fleet::{Event, Fleet, SECOND, Wait};
 use crate::surroundings::Party;
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::SeededRng;
 use truetime::Timestamp;
 use truetime::cluster::{Flaw, Keepers, LEVEL, RANGE_LEVEL, Stored, Trial};
-use truetime::internal::SmallRng;
 
 pub(super) const MS: u64 = SECOND / 1_000;
 const START_NS: u64 = 1_700_000_000 * SECOND;
@@ -93,7 +93,7 @@ pub(super) struct Alone {
 pub(super) type Finding = (&'static str, &'static str, String);
 
 impl Alone {
-    pub fn new(mut rng: SmallRng, flaw: Option<Flaw>) -> Alone {
+    pub fn new(mut rng: SeededRng, flaw: Option<Flaw>) -> Alone {
         let trip_ns = *[MS * 2 / 5, MS * 2 / 5, MS / 20, 80 * MS, 400 * MS]
             .choose(&mut rng)
             .expect("not empty");
@@ -345,13 +345,11 @@ impl Alone {
             .or_insert_with(|| self.fleet.servers[&node].disk.clone())
             .clone();
         match fault {
-            Fault::Voters => {
-                self.voters = all.choose_multiple(rng, count).map(|node| node.0).collect()
-            }
+            Fault::Voters => self.voters = all.sample(rng, count).map(|node| node.0).collect(),
             Fault::Reboot => self.reboot(node),
             Fault::PowerCut => keepers.into_iter().for_each(|node| self.reboot(node)),
             Fault::Partition => {
-                let side = self.fleet.machines.keys().copied().choose_multiple(rng, count);
+                let side = self.fleet.machines.keys().copied().sample(rng, count);
                 self.part(&side);
             }
             Fault::Stop | Fault::Suspension if !self.is_awake(party) => return Ok(()),
@@ -364,11 +362,8 @@ impl Alone {
             Fault::OneWay => self.until(party).unable_to_call = end_ns,
             Fault::SlowDisk => self.until(party).disk_stalled = end_ns,
             Fault::CutLink => {
-                self.cut_link = keepers
-                    .choose_multiple(&mut self.fleet.rng, 2)
-                    .copied()
-                    .map(Party::Server)
-                    .collect()
+                self.cut_link =
+                    keepers.sample(&mut self.fleet.rng, 2).copied().map(Party::Server).collect()
             }
             Fault::Pause | Fault::LostZone => unreachable!("only an episode has this fault"),
             Fault::WallStep => self.fleet.step_wall(node),
@@ -402,7 +397,7 @@ mod tests {
     fn calm(seed: u64) -> Alone {
         println!("seed {seed}");
         let mut alone =
-            Alone { trip_ns: MS * 2 / 5, ..Alone::new(SmallRng::seed_from_u64(seed), None) };
+            Alone { trip_ns: MS * 2 / 5, ..Alone::new(SeededRng::seed_from_u64(seed), None) };
         alone.found_calmly().unwrap();
         alone
     }

@@ -6,7 +6,7 @@ use super::alone::{Alone, Fault, Finding, MS, Step};
 use super::fleet::{HOUR, SECOND};
 use crate::surroundings::Party;
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -197,8 +197,7 @@ impl Alone {
     fn pauses(&mut self) -> Verdict {
         for _ in 0..4 {
             let count = self.fleet.rng.random_range(1..=2);
-            let parties =
-                self.fleet.machines.keys().copied().choose_multiple(&mut self.fleet.rng, count);
+            let parties = self.fleet.machines.keys().copied().sample(&mut self.fleet.rng, count);
             let for_ns = self.fleet.rng.random_range(20 * MS..6 * SECOND);
             let end_ns = self.fleet.now_ns + for_ns;
             for &party in &parties {

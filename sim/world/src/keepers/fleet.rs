@@ -5,13 +5,13 @@
 
 use crate::surroundings::Party;
 use proto::NodeId;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::SeededRng;
 use truetime::cluster::{
     ASK_ALL_AFTER, ASK_EVERY, Bounds, ClientTime, DRIFT_PPM, Keepers, RANGE_LEVEL, Report,
     ServerTime, Stored, TICK_EVERY, Trial,
 };
-use truetime::internal::SmallRng;
 use truetime::{ClockError, Interval, Reading, Status, Timestamp};
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
@@ -94,7 +94,7 @@ pub(crate) struct Fleet {
     clients: BTreeMap<Party, Client>,
     /// The events that the owner must still schedule.
     pub out: Vec<(Wait, Party, Event)>,
-    pub rng: SmallRng,
+    pub rng: SeededRng,
     pub trial: Trial,
     /// The level of the universe and of all folders.
     pub level: u32,
@@ -111,7 +111,7 @@ fn down() -> Bounds {
 }
 
 impl Fleet {
-    pub fn new(now_ns: u64, rng: SmallRng, trial: Trial) -> Fleet {
+    pub fn new(now_ns: u64, rng: SeededRng, trial: Trial) -> Fleet {
         let (machines, servers, clients, out) = Default::default();
         Fleet {
             now_ns,

@@ -7,7 +7,7 @@ use crate::surroundings::Party;
 use crate::world::{World, stream};
 use parking_lot::{Mutex, MutexGuard};
 use proto::{Key, NodeId, root_rows};
-use rand::Rng;
+use rand::RngExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use truetime::cluster::{Keepers, Trial};

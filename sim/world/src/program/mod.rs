@@ -34,8 +34,8 @@ use futures::FutureExt;
 use notebook::Notebook;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::TrueTime;
-use truetime::internal::SmallRng;
 use truetime::providers::{Absolute, Drift, Simulated, Skew};
 use truetime::spec::{ClockSpec, ClockSpecs};
 
@@ -82,7 +82,7 @@ pub struct ProgramWorld {
     world: World,
     seed: u64,
     /// The random stream that generates errors for correct clocks.
-    errors: SmallRng,
+    errors: SeededRng,
     /// The clock that each of the program's processes uses.
     client_clock: ClockSpec,
     /// The number of processes in the program.
@@ -228,7 +228,11 @@ impl ProgramWorld {
 }
 
 /// Opens a clock. A `local` clock has a random error that stays within its ε.
-fn open_clock(spec: &ClockSpec, world: &World, errors: &mut SmallRng) -> Result<Simulated, String> {
+fn open_clock(
+    spec: &ClockSpec,
+    world: &World,
+    errors: &mut SeededRng,
+) -> Result<Simulated, String> {
     let absolute = Absolute::World(world.absolute());
     match spec {
         ClockSpec::Local { epsilon_us } => {

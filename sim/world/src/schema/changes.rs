@@ -7,7 +7,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 use parking_lot::Mutex;
 use proto::{Key, KeyRange};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use tables::lease::Schema;
 use tables::verify::verify;
 use tables::write::{EncodedRow, Mutation, MutationKind, NewRows, RowEncoder, Writer};
 use tables::{Error, Prefix, Result, Type, Value, jobs};
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
 const TABLE: &str = "t";
@@ -148,7 +148,7 @@ async fn part_twins(process: &mut Process, rows: u32) {
     let _: Option<Result<()>> = done.await;
 }
 
-fn draw(rng: &mut SmallRng) -> Change {
+fn draw(rng: &mut SeededRng) -> Change {
     let name = format!("i{}", rng.random_range(0..3));
     let alter =
         |change| Change::AlterTable { name: TABLE.into(), change, clauses: Default::default() };
@@ -198,7 +198,7 @@ async fn write(mut process: Process, rows: u32, commits: Commits, notes: SharedN
     }
 }
 
-fn mutation(rng: &mut SmallRng, rows: u32) -> Mutation {
+fn mutation(rng: &mut SeededRng, rows: u32) -> Mutation {
     let id = Value::Int64(i64::from(rng.random_range(0..rows)));
     if rng.random_bool(0.25) {
         return Mutation::new(MutationKind::Delete, TABLE, &["id"], vec![id]);

@@ -7,7 +7,7 @@ use super::{SchemaScenario, SharedNotes};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 use proto::Key;
-use rand::Rng;
+use rand::RngExt;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::change::{Change, ColumnDefinition, CreateTable};

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use proto::directory::{TAG_INT64, TAG_TIMESTAMP};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, stamp};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::change::{Change, ColumnDefinition, CreateIndex, CreateTable};

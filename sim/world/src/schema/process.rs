@@ -5,13 +5,13 @@ use crate::options::Options;
 use crate::workloads::{Death, client};
 use crate::world::{World, stream};
 use futures::FutureExt;
-use rand::Rng;
+use rand::RngExt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::databases::Databases;
 use tables::lease::Settings;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use txn::client::{Client, ClientClock, ClientConfig};
 
 /// The schema lease duration that all processes use.
@@ -31,7 +31,7 @@ pub(crate) struct Process {
     pub options: Options,
     pub client: Client,
     pub databases: Arc<Databases>,
-    pub rng: SmallRng,
+    pub rng: SeededRng,
     port: ClientPort,
     /// The clock used for pauses. It keeps working after the process dies.
     clock: ClientPort,

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::Key;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{OnDelete, Phase, Table};
@@ -17,8 +17,8 @@ use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::write::{Mutation, MutationKind, Writer};
 use tables::{Error, Prefix, Result, Type, Value, jobs};
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound};
 
 const AUTHORS: &str = "authors";
@@ -127,7 +127,7 @@ async fn write(mut process: Process, authors: u32, commits: Arc<Mutex<Vec<Timest
     }
 }
 
-fn mutation(rng: &mut SmallRng, authors: u32) -> Mutation {
+fn mutation(rng: &mut SeededRng, authors: u32) -> Mutation {
     let author = Value::Int64(i64::from(rng.random_range(0..authors)));
     let book = Value::Int64(rng.random_range(0..i64::from(3 * authors)));
     match rng.random_range(0..10) {

@@ -24,14 +24,14 @@ use crate::scenario::{self, Report, Scenario};
 use crate::workloads;
 use crate::world::{World, stream};
 use proto::{GroupId, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use spanserver::peers::Peers;
 use spanserver::storage::{Engine, Memory, WriteOp};
 use spanserver::{Input, Message};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 
 /// How a server is wrong; see the [module documentation](self).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub(crate) struct Patient {
 /// The state of a world with sick servers.
 pub(crate) struct Sickness {
     ailment: Option<Ailment>,
-    rng: SmallRng,
+    rng: SeededRng,
     patients: BTreeMap<NodeId, Patient>,
     /// The earlier copy of a disk, and the right clock of a node that has a wrong one.
     copy: Option<(NodeId, Memory)>,

@@ -7,7 +7,7 @@ use crate::surroundings::Party;
 use crate::world::World;
 use proto::NodeId;
 use proto::operation::{Call, Operation};
-use rand::Rng;
+use rand::RngExt;
 use spanserver::peers::{PROBE_EVERY, PROBE_WITHIN};
 use spanserver::peers::{Peers, Probe, Vitals};
 use spanserver::storage::{Durability, Engine};

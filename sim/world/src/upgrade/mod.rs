@@ -22,11 +22,11 @@ use parking_lot::Mutex;
 use proto::command::Retention;
 use proto::operation::Operation;
 use proto::{Error, GroupId, NodeId};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use std::sync::Arc;
 use std::time::Duration;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use txn::client::{ClientClock, RaiseSteps, ReadWrite, raise};
 
 /// How often the `tell_levels` task asks every process for its levels.
@@ -104,7 +104,7 @@ impl Upgrade {
 /// processes the universe's level.
 struct Worker {
     machines: Machines,
-    rng: SmallRng,
+    rng: SeededRng,
     options: Options,
     notes: SharedNotes,
 }

@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::Key;
 use proto::request::LockMode;
-use rand::Rng;
+use rand::RngExt;
 use txn::client::TimestampBound;
 
 /// The initial balance of every account.

@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, join};
 use parking_lot::Mutex;
 use proto::request::{LockMode, Outcome};
 use proto::{Error, Key, KeyRange, Value};
-use rand::Rng;
+use rand::RngExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use truetime::Timestamp;

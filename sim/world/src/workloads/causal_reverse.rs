@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::request::LockMode;
 use proto::{Key, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;

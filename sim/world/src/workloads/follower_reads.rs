@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
 use proto::{Key, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 use txn::client::{SessionToken, TimestampBound};
 

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
 use proto::{Key, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use txn::client::TimestampBound;

@@ -11,7 +11,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::{Error, Key};
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 use txn::client::{Pinned, TimestampBound};
 

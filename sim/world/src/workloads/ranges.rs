@@ -14,7 +14,7 @@ use proto::keys::key_after;
 use proto::ranges::RangeRead;
 use proto::request::LockMode;
 use proto::{Error, Key, KeyRange, Page, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use std::future::Future;
 use std::time::Duration;
 use txn::client::{ReadWrite, TimestampBound};

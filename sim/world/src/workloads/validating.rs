@@ -11,7 +11,7 @@ use proto::keys::Value;
 use proto::ranges::RangeRead;
 use proto::request::LockMode;
 use proto::{Error, Key, KeyRange};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use txn::client::ReadWrite;
 

@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 use proto::operation;
 use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, NodeId, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::internal::SmallRng;
 use txn::client::{Client, ClientClock, ClientConfig, ReadWrite, TimestampBound};
 
 /// The operations of all clients.
@@ -86,7 +86,7 @@ pub struct Worker {
     clock: ClientPort,
     pub(super) options: Options,
     /// The source of random decisions.
-    pub rng: SmallRng,
+    pub rng: SeededRng,
     absolute: Arc<AtomicU64>,
     history: History,
     /// Snapshots that were read earlier, to be read again.

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::Key;
 use proto::request::LockMode;
-use rand::Rng;
+use rand::RngExt;
 use txn::client::TimestampBound;
 
 /// The initial value of every key.

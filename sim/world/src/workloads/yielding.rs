@@ -12,7 +12,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join, select};
 use proto::request::{LockMode, Outcome, Receipt};
 use proto::{Error, Key};
-use rand::Rng;
+use rand::RngExt;
 use std::pin::pin;
 use std::time::Duration;
 use txn::client::{ReadWrite, TimestampBound};

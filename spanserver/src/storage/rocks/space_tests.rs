@@ -2,9 +2,9 @@
 
 use super::tests::{G, put};
 use super::*;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::ops::Range;
+use truetime::SeededRng;
 
 const ROWS: u32 = 2_000;
 
@@ -14,7 +14,7 @@ fn at(micros: u64) -> Timestamp {
 
 /// Writes 4 KiB that cannot be compressed for each row: to the log, and as a version.
 fn insert(engine: &Rocks, rows: Range<u32>, timestamp: u64) {
-    let mut rng = SmallRng::seed_from_u64(timestamp);
+    let mut rng = SeededRng::seed_from_u64(timestamp);
     for row in rows {
         let value: Vec<u8> = (0..512).flat_map(|_| rng.random::<u64>().to_le_bytes()).collect();
         let version = put(&row.to_be_bytes(), timestamp, Some(&value));

@@ -123,9 +123,9 @@ mod tests {
     use super::super::tests::{G, put};
     use super::*;
     use crate::storage::{Durability, Engine, Memory};
-    use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
     use rocksdb::statistics::Ticker;
+    use truetime::SeededRng;
 
     fn changes(engine: &dyn Engine, after: u64, upto: u64) -> Vec<(Key, Timestamp)> {
         let window = (Timestamp::from_micros(after), Timestamp::from_micros(upto));
@@ -144,7 +144,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (rocks, memory) = (Rocks::open(folder.path()).unwrap(), Memory::new());
         let seed = 65;
-        let rng = &mut SmallRng::seed_from_u64(seed);
+        let rng = &mut SeededRng::seed_from_u64(seed);
         for now in 2..400 {
             let write =
                 [put(&[rng.random_range(0..40)], now, rng.random_bool(0.8).then_some(b"v"))];

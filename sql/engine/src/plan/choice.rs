@@ -29,7 +29,7 @@ impl Planner {
         let first = mixed(seed / SEEDS_IN_TURN, scan.columns.first()?.column.0);
         // In every other turn, half of the scans keep their best candidate.
         let is_free = (seed / SEEDS_IN_TURN) % 2 == 1 && first.is_multiple_of(2);
-        Some((first / 2 + seed as usize) % count.max(1)).filter(|_| !is_free && count > 0)
+        (!is_free && count > 0).then(|| (first / 2 + seed as usize) % count.max(1))
     }
 }
 

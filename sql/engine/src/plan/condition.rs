@@ -139,8 +139,11 @@ impl Condition {
             _ => return None,
         };
         let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
-        Some((column.as_column()?, comparison, value))
-            .filter(|_| is_constant && column.data_type.has_order())
+        (is_constant && column.data_type.has_order()).then_some((
+            column.as_column()?,
+            comparison,
+            value,
+        ))
     }
 
     /// The operator and the constant, if the condition compares a DATE column with a timestamp.

@@ -218,8 +218,11 @@ pub(super) fn column_test(condition: &Expr) -> Option<(Col, Test, &Expr)> {
         }
         _ => (condition, Test::Compare(Comparison::Equal), &TRUTHS[1]),
     };
-    Some((column.as_column()?, test, value))
-        .filter(|_| value.size() <= CONDITION_SIZE_MAX && is_constant(value))
+    (value.size() <= CONDITION_SIZE_MAX && is_constant(value)).then_some((
+        column.as_column()?,
+        test,
+        value,
+    ))
 }
 
 fn is_order(comparison: Comparison) -> bool {

@@ -195,7 +195,7 @@ impl Searched<'_> {
         // Between two blocks lie as many rows as one of them stands for.
         let blocks = self.sample.blocks.last().map_or(1, |last| usize::from(*last) + 1);
         let most = places.len() + 2 * self.values.len().div_ceil(blocks);
-        Some(rows.min(most as f64)).filter(|_| rows > 0.0)
+        (rows > 0.0).then(|| rows.min(most as f64))
     }
 }
 

@@ -233,7 +233,7 @@ impl Binder<'_> {
             && self.dialect.rules().has_standard_groups
         {
             // Programs rely on the sort with which PostgreSQL finds the distinct values.
-            let options = &ast::OrderByOptions { asc: None, nulls_first: Some(false) };
+            let options = &ast::OrderByOptions { sort: None, nulls_first: Some(false) };
             let key = match &call.arguments[0].kind {
                 ExprKind::Call(function, values) if function.name == "to_json" => &values[0],
                 _ => &call.arguments[0],

@@ -63,7 +63,7 @@ impl Binder<'_> {
             return Err(Error::syntax("RANGE with an offset needs ORDER BY with one key")
                 .with_state(SqlState::WindowingError));
         };
-        let is_lower = is_preceding != (options.asc == Some(false));
+        let is_lower = is_preceding != (options.sort == Some(ast::OrderBySort::Desc));
         let RangeBound { key, value, distance } =
             self.dialect.range_bound(self, key, distance, is_lower)?;
         let mut column = |expr, name| self.column_for(expr, name, &locals, computed);

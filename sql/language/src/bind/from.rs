@@ -158,8 +158,9 @@ impl Binder<'_> {
                 partitions,
                 json_path: None,
                 sample,
-                index_hints,
-            } if partitions.is_empty() && index_hints.is_empty() => {
+                index_directives,
+                inheritance: None,
+            } if partitions.is_empty() && index_directives.is_empty() => {
                 let is_harmless = |hint: &ast::Expr| matches!(hint, ast::Expr::Identifier(word) if word.value.eq_ignore_ascii_case("NOLOCK"));
                 self.refuse_new(!with_hints.iter().all(is_harmless), "WITH (…) after a table")?;
                 let source = self.named(name, alias);

@@ -96,6 +96,9 @@ impl Binder<'_> {
             JoinConstraint::Using(keys) => {
                 self.using(&key_names(keys)?, sides, kind, is_swapped)?
             }
+            JoinConstraint::UsingAlias(..) => {
+                return Err(Error::unsupported("an alias for USING is not supported"));
+            }
             JoinConstraint::Natural => {
                 self.using(&common_names(&sides, self.case()), sides, kind, is_swapped)?
             }

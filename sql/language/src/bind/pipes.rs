@@ -147,7 +147,8 @@ impl Binder<'_> {
             .retain(|key| !matches!(&key.expr.expr, ast::Expr::Tuple(parts) if parts.is_empty()));
         let listed = Vec::from_iter(source.names.iter().filter(|named| named.is_listed()));
         for key in &mut written {
-            key.order_by.asc = key.order_by.asc.or(sorts_keys.then_some(true));
+            key.order_by.sort =
+                key.order_by.sort.take().or(sorts_keys.then_some(ast::OrderBySort::Asc));
             if let Some(position) = super::query::ordinal("GROUP BY", &key.expr.expr, listed.len())?
             {
                 key.expr.expr =
@@ -242,7 +243,7 @@ fn item(written: &ast::ExprWithAliasAndOrderBy) -> SelectItem {
 
 /// An item of `AGGREGATE` with `ASC`, `DESC` or `NULLS` sorts the result by its position.
 fn sort_key((position, item): (usize, &ast::ExprWithAliasAndOrderBy)) -> Option<ast::OrderByExpr> {
-    let options = item.order_by;
+    let options = item.order_by.clone();
     let expr = ast::Expr::value(ast::Value::Number(position.to_string(), false));
     (options != ast::OrderByOptions::default()).then_some(ast::OrderByExpr {
         expr,

@@ -320,9 +320,9 @@ impl Binder<'_> {
         locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Vec<SortKey> {
-        let key = |(expr, ast::OrderByOptions { asc, nulls_first }): Key<'_>| {
+        let key = |(expr, ast::OrderByOptions { sort, nulls_first }): Key<'_>| {
             let column = self.column_for(self.dialect.sortable(expr), "key", locals, computed);
-            let key = SortKey::new(column, *asc == Some(false));
+            let key = SortKey::new(column, *sort == Some(ast::OrderBySort::Desc));
             SortKey { has_nulls_first: nulls_first.unwrap_or(key.has_nulls_first), ..key }
         };
         keys.into_iter().map(key).collect()

@@ -6,7 +6,9 @@
 use super::Binder;
 use crate::googlesql::parse::double_quoted;
 use crate::syntax::walk;
-use sqlparser::ast::{self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, SelectItem};
+use sqlparser::ast::{
+    self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, InTarget, SelectItem,
+};
 use sqlparser::tokenizer::Location;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -180,7 +182,7 @@ fn compared(expr: &Expr) -> Option<(&Expr, Vec<&Expr>)> {
                 | B::PGRegexNotMatch,
             right,
         }
-        | Expr::InUnnest { expr: left, array_expr: right, .. }
+        | Expr::In { expr: left, target: InTarget::Unnest(right), .. }
         | Expr::AnyOp { left, right, .. }
         | Expr::AllOp { left, right, .. }
         | Expr::Like { expr: left, pattern: right, .. }
@@ -196,14 +198,14 @@ fn compared(expr: &Expr) -> Option<(&Expr, Vec<&Expr>)> {
             });
             (arguments.next()?, arguments.collect())
         }
-        Expr::InList { expr, list, .. } => (expr, list.iter().collect()),
+        Expr::In { expr, target: InTarget::List(list), .. } => (expr, list.iter().collect()),
         Expr::Between { expr, low, high, .. } => (expr, vec![low, high]),
         Expr::Case { operand: Some(operand), conditions, .. } => {
             (operand, conditions.iter().map(|when| &when.condition).collect())
         }
-        Expr::IsNull(expr) | Expr::IsNotNull(expr) | Expr::InSubquery { expr, .. } => {
-            (expr, Vec::new())
-        }
+        Expr::IsNull(expr)
+        | Expr::IsNotNull(expr)
+        | Expr::In { expr, target: InTarget::Subquery(_), .. } => (expr, Vec::new()),
         _ => return None,
     })
 }

@@ -68,9 +68,7 @@ fn left_operand(expr: &Expr) -> Option<&Expr> {
         E::IsTrue(of) | E::IsNotTrue(of) | E::IsFalse(of) | E::IsNotFalse(of) => Some(of),
         E::IsDistinctFrom(of, _) | E::IsNotDistinctFrom(of, _) => Some(of),
         E::BinaryOp { left, .. } | E::AnyOp { left, .. } | E::AllOp { left, .. } => Some(left),
-        E::InList { expr, .. } | E::InSubquery { expr, .. } | E::InUnnest { expr, .. } => {
-            Some(expr)
-        }
+        E::In { expr, .. } => Some(expr),
         E::Like { expr, .. } | E::ILike { expr, .. } | E::SimilarTo { expr, .. } => Some(expr),
         E::Between { expr, .. } | E::Cast { expr, .. } | E::UnaryOp { expr, .. } => Some(expr),
         E::RLike { expr, .. } | E::IsNormalized { expr, .. } | E::Collate { expr, .. } => {

@@ -1,8 +1,8 @@
 //! The columns of the tables, and the few values that rows and queries share.
 
-use rand::Rng;
-use rand::rngs::SmallRng;
+use rand::RngExt;
 use tables::{Type, Value, numeric};
+use truetime::SeededRng;
 
 /// The columns of every table, view and subquery in `FROM`.
 pub const COLUMNS: [(&str, Type); 9] = [
@@ -29,7 +29,7 @@ pub fn is_number(of: Type) -> bool {
 }
 
 /// Seeded choices.
-pub struct Random(SmallRng);
+pub struct Random(SeededRng);
 
 impl Random {
     pub fn new(seed: u64) -> Random {

@@ -121,7 +121,7 @@ pub static REGR_INTERCEPT: Aggregate =
     Aggregate::new("REGR_INTERCEPT", |_| start(|of| Some(of.mean_x - of.slope()? * of.mean_y)));
 /// `REGR_R2(y, x)`: the coefficient of determination. It is NULL if an argument is constant.
 pub static REGR_R2: Aggregate = Aggregate::new("REGR_R2", |_| {
-    start(|of| Some(of.slope()? * of.sum_xy / of.sum_xx).filter(|_| of.sum_xx != 0.0))
+    start(|of| (of.sum_xx != 0.0).then_some(of.slope()? * of.sum_xy / of.sum_xx))
 });
 
 /// The moments of pairs `(x, y)`. A single argument is paired with itself, because the variance is

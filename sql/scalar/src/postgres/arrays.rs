@@ -190,9 +190,6 @@ fn pieces(values: &[Datum]) -> Datum {
     };
     let null = values.get(2).and_then(|null| null.text().ok());
     Datum::Array(
-        pieces
-            .into_iter()
-            .map(|piece| Some(piece).filter(|_| Some(piece) != null).into())
-            .collect(),
+        pieces.into_iter().map(|piece| (Some(piece) != null).then_some(piece).into()).collect(),
     )
 }

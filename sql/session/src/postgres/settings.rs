@@ -245,7 +245,7 @@ pub(super) fn checked(name: &str, value: &str) -> Result<String> {
 /// Checks a change of a database's setting. `None` removes it.
 pub(crate) fn stored_setting(name: &str, value: Option<&str>) -> Result<Option<String>> {
     let default = known(name).map_or("", |(_, default, _)| default);
-    Ok(Some(checked(name, value.unwrap_or(default))?).filter(|_| value.is_some()))
+    Ok(value.is_some().then_some(checked(name, value.unwrap_or(default))?))
 }
 
 /// Checks the name of an isolation level, such as `read-committed`.

@@ -104,7 +104,7 @@ impl Share {
         let is_small = self.reserved().saturating_add(bytes) <= limit / SMALL_DIVISOR;
         let most = if is_small { limit.saturating_add(limit / RESERVE_DIVISOR) } else { limit };
         let grown = |used: usize| used.checked_add(bytes).filter(|grown| *grown <= most);
-        self.all.used.fetch_update(Relaxed, Relaxed, grown).map_err(|_| self.all.exceeded())?;
+        self.all.used.try_update(Relaxed, Relaxed, grown).map_err(|_| self.all.exceeded())?;
         self.used.fetch_add(bytes, Relaxed);
         Ok(())
     }

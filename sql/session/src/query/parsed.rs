@@ -230,7 +230,7 @@ impl Parsed {
         let is_kept =
             matches!(self.postgres_ddl(), Some(Ddl::CreateTableAs { materialized: Some(_), .. }));
         Parsed {
-            files: Some(files).filter(|_| !is_kept),
+            files: (!is_kept).then_some(files),
             programs: self.programs.clone(),
             ..self.uncached()
         }

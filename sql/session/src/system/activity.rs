@@ -9,8 +9,9 @@ use super::attempts::Attempts;
 use super::statements::{Statements, Totals};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use siphasher::sip::SipHasher13;
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::Hasher;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
 use tables::internal::Author;
@@ -265,10 +266,12 @@ fn transactions(activity: &Activity, database: Prefix) -> Vec<Row> {
     activity.of(database).into_iter().filter_map(row).collect()
 }
 
-/// Returns the hash that system tables use to identify a statement's text.
+/// Returns the hash that system tables use to identify a statement's text. It is the same in all
+/// releases, because users store it.
 pub(super) fn fingerprint(text: &str) -> Value {
-    let mut hasher = DefaultHasher::new();
-    text.hash(&mut hasher);
+    let mut hasher = SipHasher13::new();
+    hasher.write(text.as_bytes());
+    hasher.write(&[0xff]);
     hasher.finish().cast_signed().into()
 }
 
@@ -285,4 +288,9 @@ fn count(count: usize) -> Value {
 fn time(at: SystemTime) -> Value {
     let since = at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Value::from_micros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX))
+}
+
+#[test]
+fn a_fingerprint_is_that_of_earlier_releases() {
+    assert_eq!(fingerprint("SELECT 1"), Value::Int64(2_471_740_627_094_129_215));
 }

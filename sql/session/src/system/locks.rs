@@ -109,7 +109,7 @@ pub(super) fn locks<'a>(
                 Mode::of(&claim).name().into(),
                 lock.txn.to_string().into(),
                 lock.since.into(),
-                Some(blocked_by.join(", ")).filter(|_| !blocked_by.is_empty()).into(),
+                (!blocked_by.is_empty()).then(|| blocked_by.join(", ")).into(),
                 columns(catalog, &claim).into(),
             ])
         };

@@ -3,12 +3,12 @@
 use crate::fake_groups::{self, result_text, run_script};
 use proto::NodeId;
 use proto::operation::Call;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql::{Database, Mutation, MutationKind, Params, Transaction, Value};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::SeqCst;
+use truetime::SeededRng;
 use txn::client::network::{Network, Sent};
 use txn::client::{Client, ClientConfig};
 
@@ -109,7 +109,7 @@ async fn statements_and_mutations_wait_for_one_round_trip() {
     assert_eq!(length.load(SeqCst), 1);
 }
 
-fn statement(rng: &mut SmallRng) -> String {
+fn statement(rng: &mut SeededRng) -> String {
     let [a, b, c] = [(); 3].map(|()| rng.random_range(0..4));
     match rng.random_range(0..8) {
         0 => format!("INSERT teams (id, n) VALUES ({a}, {b})"),
@@ -127,7 +127,7 @@ fn statement(rng: &mut SmallRng) -> String {
 async fn a_batch_has_the_results_of_its_single_statements() {
     let (batched, single) = (database().await.0, database().await.0);
     for seed in 0..30 {
-        let rng = &mut SmallRng::seed_from_u64(seed);
+        let rng = &mut SeededRng::seed_from_u64(seed);
         let texts = [(); 8].map(|()| statement(rng));
         let txn = batched.begin_transaction(None).await.expect("begins");
         let results = batch(&txn, &texts, true).await;

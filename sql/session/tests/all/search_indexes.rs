@@ -1,10 +1,10 @@
 //! Search indexes: they change no answer, and a search reads only the rows under its term.
 
 use crate::fake_groups::{groups, result_text, run_script};
-use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use sql::Database;
+use truetime::SeededRng;
 use txn::client::{ReadWrite, TimestampBound};
 
 const SEED: u64 = 1;
@@ -16,7 +16,7 @@ const NOTES: &str = "CREATE TABLE notes (id INT64, body STRING(MAX),
 ) PRIMARY KEY (id)";
 const INDEX: &str = "CREATE SEARCH INDEX by_word ON notes (words, parts)";
 
-fn text(rng: &mut SmallRng, between: &[&str]) -> String {
+fn text(rng: &mut SeededRng, between: &[&str]) -> String {
     let count = rng.random_range(1..5);
     let part =
         |_| [*WORDS.choose(rng).expect("words"), *between.choose(rng).expect("gaps")].concat();
@@ -26,7 +26,7 @@ fn text(rng: &mut SmallRng, between: &[&str]) -> String {
 #[tokio::test]
 async fn random_searches_give_the_same_rows_without_the_index() {
     println!("seed {SEED}");
-    let rng = &mut SmallRng::seed_from_u64(SEED);
+    let rng = &mut SeededRng::seed_from_u64(SEED);
     let database = Database::open(groups().1).await.expect("opens");
     let session = &mut database.session();
     run_script(session, NOTES).await;

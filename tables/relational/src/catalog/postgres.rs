@@ -478,7 +478,7 @@ impl Statements<'_> {
         let privilege = |grant: &Grant| {
             let Grant { privilege, on, columns } = grant;
             if let Some(table) = self.catalog.by_id(*on) {
-                let columns = Some(names(table, columns.clone())).filter(|_| !columns.is_empty());
+                let columns = (!columns.is_empty()).then(|| names(table, columns.clone()));
                 let columns = columns.map(|names| format!("({names})")).unwrap_or_default();
                 return Some(format!("{privilege}{columns} ON TABLE {}", quote_path(table.name())));
             }

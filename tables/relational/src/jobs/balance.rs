@@ -79,7 +79,7 @@ pub(crate) async fn train_within(
     let mut sample = Sample::new(dimensions(index));
     let mut rest = index.table.range();
     // The first key has no row, but the claims of table locks (G45).
-    let mut next = Some(proto::keys::key_after(&rest.start)).filter(|_| !index.is_temporary());
+    let mut next = (!index.is_temporary()).then(|| proto::keys::key_after(&rest.start));
     while let Some(start) = next {
         rest.start = start;
         let page = pages::within(reader, index.table.path(), &rest, schema.fill_rows()).await?;

@@ -14,11 +14,11 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::request::{LockMode, Outcome};
 use proto::{Error, Key, NodeId};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::Timestamp;
 
 const CLIENTS: u64 = 4;
@@ -40,7 +40,7 @@ struct Teller {
     world: World,
     client: Client,
     number: u64,
-    rng: SmallRng,
+    rng: SeededRng,
     told: Outcomes,
     /// The number of outcomes that had to be requested.
     asked: Arc<Mutex<u64>>,
@@ -135,7 +135,7 @@ async fn known(txn: &ReadWrite) -> Outcome {
 /// Runs a simulation to completion. Returns an error if an outcome is wrong.
 pub fn judge(seed: u64, forgetful: bool) -> Result<Tally, String> {
     let world = World::new(seed, 2, 2);
-    let mut rng = SmallRng::seed_from_u64(seed);
+    let mut rng = SeededRng::seed_from_u64(seed);
     {
         let mut state = world.0.lock();
         state.network.loss = rng.random_range(0.0..0.3);
@@ -151,7 +151,7 @@ pub fn judge(seed: u64, forgetful: bool) -> Result<Tally, String> {
         world: world.clone(),
         client: world.client(number),
         number,
-        rng: SmallRng::seed_from_u64(seed ^ (number << 32)),
+        rng: SeededRng::seed_from_u64(seed ^ (number << 32)),
         told: told.clone(),
         asked: asked.clone(),
         changed: changed.clone(),
@@ -204,8 +204,8 @@ fn judge_list(seed: u64, world: &World, told: &BTreeMap<u64, Outcome>) -> Result
     let rows = world.0.lock().groups.group(1).rows.get(&key).cloned().unwrap_or_default();
     let list = rows.into_values().next_back().flatten().unwrap_or_default();
     let mut seen = std::collections::BTreeSet::new();
-    for number in list.chunks_exact(8) {
-        let number = u64::from_be_bytes(number.try_into().unwrap_or_default());
+    for number in list.as_chunks::<8>().0 {
+        let number = u64::from_be_bytes(*number);
         let committed = matches!(told.get(&number), Some(Outcome::Committed(_)));
         if !committed || !seen.insert(number) {
             return Err(format!(

@@ -10,8 +10,7 @@ use futures::task::LocalSpawnExt;
 use parking_lot::Mutex;
 use proto::request::{Body, Reply, Request};
 use proto::{Error, GroupId, Key, NodeId};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -19,6 +18,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::SeededRng;
 use truetime::{Interval, Timestamp};
 
 /// The maximum clock error, in microseconds.
@@ -54,7 +54,7 @@ pub struct State {
     pub arrived: Vec<(NodeId, GroupId, Body)>,
     queue: BTreeMap<(u64, u64), Event>,
     sequence: u64,
-    rng: SmallRng,
+    rng: SeededRng,
     nodes: u32,
     local: Option<NodeId>,
 }
@@ -133,7 +133,7 @@ impl World {
             arrived: Vec::new(),
             queue: BTreeMap::new(),
             sequence: 0,
-            rng: SmallRng::seed_from_u64(seed),
+            rng: SeededRng::seed_from_u64(seed),
             nodes,
             local: None,
         })))

@@ -10,14 +10,14 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::request::Receipt;
 use proto::{Error, GroupId, Key, TxnId};
-use rand::Rng;
+use rand::RngExt;
 use sim::history::{Cell, Ending, Kind, Operation};
 use sim::world::stream;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use truetime::internal::SmallRng;
+use truetime::SeededRng;
 use txn::client::{Client, ClientClock, ClientConfig, TimestampBound};
 
 /// The relay configuration.
@@ -107,7 +107,7 @@ struct Relay {
     /// One key per group, in group order.
     keys: Vec<Key>,
     race: Race,
-    rng: SmallRng,
+    rng: SeededRng,
     absolute: Arc<AtomicU64>,
     track: SharedTrack,
 }

@@ -6,7 +6,7 @@ use crate::googlesql::parse::graph::ast::{Chain, Direction, Filler, Labels, Link
 use crate::googlesql::parse::position;
 use crate::syntax::walk;
 use scalar::graph::{Kind, Layout, Tables};
-use sqlparser::ast::{BinaryOperator, Expr, Ident, Value};
+use sqlparser::ast::{BinaryOperator, Expr, Ident, InTarget, Value};
 use std::ops::ControlFlow;
 use tables::internal::ElementTable;
 use tables::{Error, Result, nearest};
@@ -178,7 +178,9 @@ impl<'w> Walker<'w, '_> {
 
 fn has_query(condition: &Expr) -> bool {
     let found = walk::expressions(condition, |part| match part {
-        Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => ControlFlow::Break(()),
+        Expr::Subquery(_)
+        | Expr::Exists { .. }
+        | Expr::In { target: InTarget::Subquery(_), .. } => ControlFlow::Break(()),
         _ => ControlFlow::Continue(()),
     });
     found.is_break()
@@ -218,9 +220,7 @@ fn compared<'e>(condition: &'e Expr, variable: &Ident) -> Option<(&'e Ident, boo
         Expr::BinaryOp { left, op: op @ (Eq | Lt | LtEq | Gt | GtEq), right } => {
             Some((property(left).or_else(|| property(right))?, *op == Eq))
         }
-        Expr::InList { expr, negated: false, .. }
-        | Expr::InUnnest { expr, negated: false, .. }
-        | Expr::InSubquery { expr, negated: false, .. } => Some((property(expr)?, true)),
+        Expr::In { expr, negated: false, .. } => Some((property(expr)?, true)),
         _ => None,
     }
 }

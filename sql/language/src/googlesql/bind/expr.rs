@@ -12,7 +12,7 @@ use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
 use scalar::postgres::session::CURRENT_USER;
-use sqlparser::ast::{self, FunctionArguments};
+use sqlparser::ast::{self, FunctionArguments, InTarget};
 use tables::{Error, Result};
 
 /// The functions that may be called without parentheses.
@@ -86,7 +86,7 @@ impl Binder<'_> {
                 let rel = binder.subquery(subquery)?.rel;
                 Ok(negated_if(*negated, Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
             }),
-            E::InSubquery { expr: value, subquery, negated } => {
+            E::In { expr: value, target: InTarget::Subquery(subquery), negated, global: false } => {
                 self.once(expr, |binder| Ok(negated_if(*negated, binder.is_in(value, subquery)?)))
             }
             E::Function(ast::Function {

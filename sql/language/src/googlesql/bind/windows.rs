@@ -31,7 +31,8 @@ impl Binder<'_> {
             super::aggregate(name, operands, self.zone())?
         };
         if let Some(key) = written.within_group.first() {
-            function = super::within_group(function, key.options.asc == Some(false))?;
+            function =
+                super::within_group(function, key.options.sort == Some(ast::OrderBySort::Desc))?;
         }
         if written.is_distinct {
             arguments

@@ -9,8 +9,8 @@ use crate::syntax::aggregates::is_aggregate;
 use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, BinaryOperator, CastKind, DataType, Expr, FunctionArg, FunctionArgExpr,
-    FunctionArguments, Ident, ObjectName, Query, TableFactor, UnaryOperator, Value as Literal,
-    ValueWithSpan, Visitor, VisitorMut,
+    FunctionArguments, Ident, InTarget, ObjectName, Query, TableFactor, UnaryOperator,
+    Value as Literal, ValueWithSpan, Visitor, VisitorMut,
 };
 use sqlparser::dialect::{Dialect, Precedence};
 use sqlparser::parser::Parser;
@@ -146,9 +146,9 @@ fn above(parser: &mut Parser<'_>, precedence: u8) -> Result<Expr> {
 /// depend on one row only.
 fn check(expr: &Expr) -> Result<()> {
     let refused = walk::expressions(expr, |part| match part {
-        Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
-            ControlFlow::Break("a subquery")
-        }
+        Expr::Subquery(_)
+        | Expr::Exists { .. }
+        | Expr::In { target: InTarget::Subquery(_), .. } => ControlFlow::Break("a subquery"),
         Expr::Function(function) if matches!(function.args, FunctionArguments::Subquery(_)) => {
             ControlFlow::Break("a subquery")
         }

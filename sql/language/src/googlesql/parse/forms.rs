@@ -89,7 +89,7 @@ fn typed_array(parser: &mut Parser<'_>) -> Result<Option<Expr>, ParserError> {
     })?;
     let Some(data_type) = start else { return Ok(None) };
     let expr = Box::new(parser.parse_array_expr(false)?);
-    Ok(Some(Expr::Cast { kind: CastKind::Cast, expr, data_type, array: false, format: None }))
+    Ok(Some(Expr::Cast { kind: CastKind::Cast, expr, data_type, format: None }))
 }
 
 fn array_cast(parser: &mut Parser<'_>, left: &Expr) -> Option<Expr> {
@@ -101,13 +101,7 @@ fn array_cast(parser: &mut Parser<'_>, left: &Expr) -> Option<Expr> {
     }
     let data_type =
         DataType::Array(ArrayElemTypeDef::SquareBracket(Box::new(data_type.clone()), None));
-    Some(Expr::Cast {
-        kind: CastKind::DoubleColon,
-        expr: expr.clone(),
-        data_type,
-        array: false,
-        format: None,
-    })
+    Some(Expr::Cast { kind: CastKind::DoubleColon, expr: expr.clone(), data_type, format: None })
 }
 
 /// Returns `None` if the text names no unit, or if a unit follows it.

@@ -11,7 +11,7 @@
 
 use super::forms::Parsed;
 use super::spelling::{is_blank, keyword_of};
-use sqlparser::ast::{BinaryOperator, Expr, UnaryOperator};
+use sqlparser::ast::{BinaryOperator, Expr, InTarget, UnaryOperator};
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -54,7 +54,12 @@ pub(super) fn in_list(parser: &mut Parser<'_>, left: &Expr) -> Option<Parsed> {
     parser.advance_token();
     Some(parser.parse_comma_separated(Parser::parse_expr).and_then(|list| {
         parser.expect_token(&Token::RParen)?;
-        Ok(Expr::InList { expr: Box::new(left.clone()), list, negated })
+        Ok(Expr::In {
+            expr: Box::new(left.clone()),
+            target: InTarget::List(list),
+            negated,
+            global: false,
+        })
     }))
 }
 

@@ -4,7 +4,8 @@ use super::text::check_ident;
 use super::{functions, is_listed, refusal, refuse_if};
 use crate::googlesql::parse::graph::predicates::Predicate;
 use sqlparser::ast::{
-    ArrayElemTypeDef, BinaryOperator, CastKind, DataType, Expr, TypedString, UnaryOperator, Value,
+    ArrayElemTypeDef, BinaryOperator, CastKind, DataType, Expr, InTarget, TypedString,
+    UnaryOperator, Value,
 };
 use tables::Result;
 
@@ -51,7 +52,9 @@ pub(super) fn check(expr: &Expr) -> Result<()> {
             let hint = format!("the parts are {}", PARTS.replace(' ', ", "));
             return Err(refusal(format!("EXTRACT of {field}"), hint));
         }
-        E::InUnnest { array_expr, .. } if is_null(array_expr) => ("UNNEST(NULL)", "write a CAST"),
+        E::In { target: InTarget::Unnest(array_expr), .. } if is_null(array_expr) => {
+            ("UNNEST(NULL)", "write a CAST")
+        }
         E::Cast { kind: CastKind::DoubleColon, .. } => ("`::`", "write CAST(x AS type)"),
         E::Cast { kind: CastKind::TryCast, .. } => ("TRY_CAST", "write SAFE_CAST"),
         E::Like { .. } => ("ESCAPE", "write a backslash before % and _"),
@@ -94,9 +97,7 @@ fn compared(expr: &Expr) -> Option<&Expr> {
         E::IsNull(of) | E::IsNotNull(of) | E::IsUnknown(of) | E::IsNotUnknown(of) => Some(of),
         E::IsTrue(of) | E::IsNotTrue(of) | E::IsFalse(of) | E::IsNotFalse(of) => Some(of),
         E::IsDistinctFrom(of, _) | E::IsNotDistinctFrom(of, _) => Some(of),
-        E::InList { expr, .. } | E::InSubquery { expr, .. } | E::InUnnest { expr, .. } => {
-            Some(expr)
-        }
+        E::In { expr, .. } => Some(expr),
         E::Like { expr, .. } | E::Between { expr, .. } => Some(expr),
         _ => None,
     }

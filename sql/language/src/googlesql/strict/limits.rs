@@ -4,8 +4,8 @@ use super::syntax::flow;
 use crate::syntax::aggregates::is_aggregate;
 use crate::syntax::walk;
 use sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArguments, GroupByExpr, Query, Select, SetExpr, TableFactor,
-    TableWithJoins, UnaryOperator, Value as Literal, Visitor,
+    BinaryOperator, Expr, FunctionArguments, GroupByExpr, InTarget, Query, Select, SetExpr,
+    TableFactor, TableWithJoins, UnaryOperator, Value as Literal, Visitor,
 };
 use std::ops::ControlFlow;
 use tables::Result;
@@ -106,7 +106,7 @@ impl Size {
                 self.parameters += 1;
                 PARAMETERS.check(self.parameters)
             }
-            Expr::InList { list, .. } => IN_VALUES.check(list.len()),
+            Expr::In { target: InTarget::List(list), .. } => IN_VALUES.check(list.len()),
             Expr::Struct { values, .. } => STRUCT_FIELDS.check(values.len()),
             _ => Ok(()),
         }
@@ -176,7 +176,8 @@ fn calls_of(expr: &Expr) -> usize {
         E::Function(call) => {
             usize::from(!is_aggregate(expr) && !matches!(call.args, FunctionArguments::Subquery(_)))
         }
-        E::InList { negated, .. } | E::InUnnest { negated, .. } => 1 + usize::from(*negated),
+        E::In { target: InTarget::List(_), negated, .. }
+        | E::In { target: InTarget::Unnest(_), negated, .. } => 1 + usize::from(*negated),
         E::Like { negated, .. } | E::Between { negated, .. } => 1 + usize::from(*negated),
         E::IsNotNull(_) | E::IsNotTrue(_) | E::IsNotFalse(_) | E::IsNotUnknown(_) => 2,
         E::IsNull(_) | E::IsTrue(_) | E::IsFalse(_) | E::IsUnknown(_) => 1,

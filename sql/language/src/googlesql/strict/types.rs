@@ -7,7 +7,7 @@ use crate::googlesql::bind::time::positional;
 use crate::googlesql::parse::expression::name_of;
 use engine::tree::{Expr, ExprKind};
 use scalar::{Datum, Type};
-use sqlparser::ast::{self, BinaryOperator, DuplicateTreatment, FunctionArguments};
+use sqlparser::ast::{self, BinaryOperator, DuplicateTreatment, FunctionArguments, InTarget};
 use tables::Error;
 use tables::Result;
 
@@ -53,9 +53,11 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
             }
             check_compared(operands)
         }
-        E::BinaryOp { op: Eq | NotEq, .. } | E::InList { .. } => check_compared(operands),
+        E::BinaryOp { op: Eq | NotEq, .. } | E::In { target: InTarget::List(_), .. } => {
+            check_compared(operands)
+        }
         E::IsDistinctFrom(..) | E::IsNotDistinctFrom(..) => check_compared(operands),
-        E::InSubquery { subquery, .. } => {
+        E::In { target: InTarget::Subquery(subquery), .. } => {
             let is_wide = |select: &ast::Select| {
                 select.projection.len() > 1 && select.value_table_mode.is_none()
             };
@@ -108,7 +110,7 @@ fn takes_text_for_bytes(node: &ast::Expr) -> bool {
         }
         ast::Expr::BinaryOp { left, right, .. } => is_text(left) || is_text(right),
         ast::Expr::Between { low, high, .. } => is_text(low) || is_text(high),
-        ast::Expr::InList { list, .. } => list.iter().any(is_text),
+        ast::Expr::In { target: InTarget::List(list), .. } => list.iter().any(is_text),
         _ => false,
     }
 }

@@ -12,7 +12,7 @@ use scalar::postgres::casts::Place;
 use scalar::postgres::name_of;
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{
-    self, AccessExpr, BinaryOperator, FunctionArguments, Ident, SelectItem,
+    self, AccessExpr, BinaryOperator, FunctionArguments, Ident, InTarget, SelectItem,
     SelectItemQualifiedWildcardKind, SetExpr, Subscript, UnaryOperator, Value,
 };
 use sqlparser::tokenizer::Span;
@@ -44,7 +44,7 @@ impl Binder<'_> {
                     .iter()
                     .try_fold(root, |value, step| self.step(value, step).map(Operand::from))
             }),
-            E::Subquery(_) | E::Exists { .. } | E::InSubquery { .. } => {
+            E::Subquery(_) | E::Exists { .. } | E::In { target: InTarget::Subquery(_), .. } => {
                 self.once(expr, |binder| binder.computed(expr).map(Operand::from))
             }
             _ => self.computed(expr).map(Operand::from),
@@ -102,11 +102,11 @@ impl Binder<'_> {
                 };
                 self.shared(value, both).map(negated_if(*negated))
             }
-            E::InList { expr, list, negated } => {
+            E::In { expr, target: InTarget::List(list), negated, global: false } => {
                 let (value, list) = (self.expr(expr)?, self.all(list)?);
                 self.in_list(value, list).map(negated_if(*negated))
             }
-            E::InSubquery { expr, subquery, negated } => self
+            E::In { expr, target: InTarget::Subquery(subquery), negated, global: false } => self
                 .expr(expr)
                 .and_then(|value| {
                     self.quantified(value, "=", &E::Subquery(subquery.clone()), false)
@@ -428,7 +428,7 @@ pub(super) fn start_of(mut expr: &ast::Expr) -> Option<Span> {
             | E::Cast { expr: inner, .. }
             | E::UnaryOp { expr: inner, .. }
             | E::BinaryOp { left: inner, .. }
-            | E::InList { expr: inner, .. } => inner,
+            | E::In { expr: inner, target: InTarget::List(_), .. } => inner,
             _ => return None,
         };
     }

@@ -2,7 +2,7 @@
 
 use super::operand::{call, cast};
 use super::{Kind, Parser};
-use sqlparser::ast::{BinaryOperator, Expr, ObjectName, UnaryOperator, Value};
+use sqlparser::ast::{BinaryOperator, Expr, InTarget, ObjectName, UnaryOperator, Value};
 use tables::Result;
 use tables::postgres::BaseType;
 
@@ -222,11 +222,24 @@ impl Parser<'_> {
         match &word.text[..] {
             "between" => self.between(left, negated),
             "in" => Ok(match self.parenthesized()? {
-                Expr::Subquery(subquery) => {
-                    Expr::InSubquery { expr: left.into(), subquery, negated }
-                }
-                Expr::Tuple(list) => Expr::InList { expr: left.into(), list, negated },
-                single => Expr::InList { expr: left.into(), list: vec![single], negated },
+                Expr::Subquery(subquery) => Expr::In {
+                    expr: left.into(),
+                    target: InTarget::Subquery(subquery),
+                    negated,
+                    global: false,
+                },
+                Expr::Tuple(list) => Expr::In {
+                    expr: left.into(),
+                    target: InTarget::List(list),
+                    negated,
+                    global: false,
+                },
+                single => Expr::In {
+                    expr: left.into(),
+                    target: InTarget::List(vec![single]),
+                    negated,
+                    global: false,
+                },
             }),
             like => {
                 let is_similar = like == "similar" && self.expect("to").map(|()| true)?;

@@ -20,13 +20,7 @@ const BARE_FUNCTIONS: &str = "current_catalog current_date current_role current_
     localtime localtimestamp session_user user";
 
 pub(super) fn cast(value: Expr, to: TypeName) -> Expr {
-    Expr::Cast {
-        kind: CastKind::Cast,
-        expr: value.into(),
-        data_type: to.node(),
-        array: false,
-        format: None,
-    }
+    Expr::Cast { kind: CastKind::Cast, expr: value.into(), data_type: to.node(), format: None }
 }
 
 fn function(name: Vec<Ident>, args: FunctionArguments) -> ast::Function {
@@ -241,9 +235,9 @@ impl Parser<'_> {
         while self.is(".") && self.word_at(1) != "*" {
             self.at += 1;
             if path.len() == NAME_PARTS_MAX {
-                return Err(
-                    self.here(Error::syntax("improper qualified name (too many dotted names)"))
-                );
+                return Err(self.here(tables::Error::syntax(
+                    "improper qualified name (too many dotted names)",
+                )));
             }
             path.push(self.label()?);
         }

@@ -8,10 +8,10 @@ use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{
     self, AccessExpr, Cte, Distinct, Expr, FunctionArguments, Ident, Join, JoinConstraint,
     JoinOperator, LimitClause, NamedWindowDefinition, NamedWindowExpr, ObjectName, OrderByExpr,
-    OrderByOptions, Query, SelectItem, SelectItemQualifiedWildcardKind, SetExpr, SetOperator,
-    SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableSample, TableSampleKind,
-    TableSampleMethod, TableSampleModifier, TableSampleQuantity, TableSampleUnit, TableWithJoins,
-    Value, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, With,
+    OrderByOptions, OrderBySort, Query, SelectItem, SelectItemQualifiedWildcardKind, SetExpr,
+    SetOperator, SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableSample,
+    TableSampleKind, TableSampleMethod, TableSampleModifier, TableSampleQuantity, TableSampleUnit,
+    TableWithJoins, Value, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, With,
 };
 use tables::catalog::claims::RowLock;
 use tables::postgres::SqlState;
@@ -96,7 +96,8 @@ pub(super) fn table(name: Vec<Ident>, alias: Option<TableAlias>) -> TableFactor 
         partitions: Vec::new(),
         json_path: None,
         sample: None,
-        index_hints: Vec::new(),
+        index_directives: Vec::new(),
+        inheritance: None,
     }
 }
 
@@ -392,7 +393,7 @@ impl Parser<'_> {
             Ok(OrderByExpr {
                 expr,
                 options: OrderByOptions {
-                    asc: Some(!is_descending),
+                    sort: Some(if is_descending { OrderBySort::Desc } else { OrderBySort::Asc }),
                     nulls_first: Some(nulls_first),
                 },
                 with_fill: None,

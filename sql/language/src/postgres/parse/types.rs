@@ -2,7 +2,7 @@
 
 use super::{Kind, Parser};
 use scalar::Type;
-use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident, ObjectName};
+use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident, ObjectName, TypeModifier};
 use tables::postgres::{BaseType, DIMENSIONS_MAX, Declared, Modifier, SqlState};
 use tables::{Error, Result};
 
@@ -67,7 +67,10 @@ impl TypeName {
             Some(own) => {
                 DataType::Custom(Vec::from_iter(own.split('.').map(Ident::new)).into(), Vec::new())
             }
-            None => DataType::Custom(name, vec![self.declared.typmod().to_string()]),
+            None => DataType::Custom(
+                name,
+                vec![TypeModifier::Number(self.declared.typmod().to_string(), false)],
+            ),
         };
         if self.is_array {
             DataType::Array(ArrayElemTypeDef::SquareBracket(element.into(), None))
@@ -81,11 +84,9 @@ impl TypeName {
     /// # Errors
     /// `Internal` if this parser has not built the node.
     pub fn of(node: &DataType) -> Result<TypeName> {
-        let declared = |name: &ObjectName, typmod: &[String]| {
-            Some(Declared::with_typmod(
-                BaseType::named(&name.to_string())?,
-                typmod.first()?.parse().ok()?,
-            ))
+        let declared = |name: &ObjectName, typmod: &[TypeModifier]| {
+            let [TypeModifier::Number(typmod, _)] = typmod else { return None };
+            Some(Declared::with_typmod(BaseType::named(&name.to_string())?, typmod.parse().ok()?))
         };
         match node {
             DataType::Array(ArrayElemTypeDef::SquareBracket(element, _)) => {

@@ -18,7 +18,7 @@ pub static PROTO_SET: Function = Function::new("PROTO_SET", |_, of| {
         return if of[1].is_true() { Err(unset()) } else { Ok(Datum::Null) };
     }
     let mut message = of[0].bytes()?.to_vec();
-    for change in of[2..].chunks_exact(4) {
+    for change in of[2..].as_chunks::<4>().0 {
         let path = change[0].parts()?;
         message = replaced(&message, path, change[1].int()?, change[2].parts()?, &change[3])?;
         check_size("a protocol buffer", message.len())?;

@@ -320,7 +320,7 @@ mod tests {
     use crate::parser::Ast;
     use language::postgres::parse::{Command, Copy, parse};
     use rand::rngs::StdRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     fn options(text: &str) -> CopyOptions {
         let Ok((Ast::Postgres(command), _)) = parse(&format!("COPY t FROM STDIN {text}")) else {

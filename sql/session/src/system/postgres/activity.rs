@@ -68,7 +68,7 @@ fn sessions(source: &Source<'_>) -> Rows {
             _ => Some(("Client", "ClientRead")),
         }
         .unzip();
-        let own = Some(entry).filter(|_| user.is_none_or(|user| Some(user) == entry.owner));
+        let own = (user.is_none_or(|user| Some(user) == entry.owner)).then_some(entry);
         let address = own.and_then(|own| own.address);
         let backend = match entry.interface {
             Interface::Postgres => "client backend",

@@ -23,7 +23,7 @@ use crate::bind::{Binder, Operand};
 use crate::googlesql::parse::messages;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::CAST;
-use sqlparser::ast::{self, CeilFloorKind, DateTimeField};
+use sqlparser::ast::{self, CeilFloorKind, DateTimeField, InTarget};
 use tables::Error;
 use tables::Result;
 
@@ -47,7 +47,7 @@ pub(crate) fn bind(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
                 || Error::type_error(format!("SET cannot name a field of {}", whole.data_type));
             changed.map(Operand::from).ok_or_else(other)
         }
-        E::Cast { kind, expr, data_type, array: false, format: None } => {
+        E::Cast { kind, expr, data_type, format: None } => {
             casts::bind(binder, kind, expr, data_type)
         }
         E::Case { case_token: _, end_token: _, operand, conditions, else_result } => {
@@ -84,8 +84,10 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
         E::Between { expr, negated, low, high } => {
             (comparisons::between(binder, [expr, low, high], *negated), false)
         }
-        E::InList { expr, list, negated } => (comparisons::in_list(binder, expr, list), *negated),
-        E::InUnnest { expr, array_expr, negated } => {
+        E::In { expr, target: InTarget::List(list), negated, global: false } => {
+            (comparisons::in_list(binder, expr, list), *negated)
+        }
+        E::In { expr, target: InTarget::Unnest(array_expr), negated, global: false } => {
             (comparisons::in_array(binder, expr, array_expr), *negated)
         }
         E::AllOp { left, compare_op, right } => {
@@ -103,10 +105,10 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
             (comparisons::any(binder, left, compare_op, right), false)
         }
         E::Like { negated, any: false, expr, pattern, escape_char } => {
-            (patterns::bind(binder, Kind::Like, expr, pattern, escape_char.as_ref()), *negated)
+            (patterns::bind(binder, Kind::Like, expr, pattern, escape_char.as_deref()), *negated)
         }
         E::ILike { negated, any: false, expr, pattern, escape_char } => (
-            patterns::bind(binder, Kind::LikeInAnyCase, expr, pattern, escape_char.as_ref()),
+            patterns::bind(binder, Kind::LikeInAnyCase, expr, pattern, escape_char.as_deref()),
             *negated,
         ),
         E::SimilarTo { negated, expr, pattern, escape_char: None } => {

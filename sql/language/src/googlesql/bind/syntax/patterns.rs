@@ -44,19 +44,21 @@ pub(super) fn bind(
     kind: Kind,
     value: &ast::Expr,
     pattern: &ast::Expr,
-    escape: Option<&ast::ValueWithSpan>,
+    escape: Option<&ast::Expr>,
 ) -> Result<Expr> {
     let mut both = [binder.expr(value)?, binder.expr(pattern)?];
     if let Some(escape) = escape {
-        escaped(&mut both[1].expr, &escape.value)?;
+        escaped(&mut both[1].expr, escape)?;
     }
     test(binder, kind, both, column_among([value, pattern]))
 }
 
 /// Rewrites a pattern for `ESCAPE`. A literal stays one, so that its prefix can narrow a scan.
-fn escaped(pattern: &mut Expr, escape: &Literal) -> Result<()> {
+fn escaped(pattern: &mut Expr, escape: &ast::Expr) -> Result<()> {
     let escape = match escape {
-        Literal::SingleQuotedString(text) if text.chars().count() <= 1 => &text[..],
+        ast::Expr::Value(ast::ValueWithSpan {
+            value: Literal::SingleQuotedString(text), ..
+        }) if text.chars().count() <= 1 => &text[..],
         _ => return Err(Error::syntax(format!("ESCAPE needs one character, not {escape}"))),
     };
     match &pattern.kind {

@@ -12,7 +12,7 @@ use crate::googlesql::parse::forms::call_with;
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::order::Comparison;
-use sqlparser::ast::{self, BinaryOperator, FunctionArguments};
+use sqlparser::ast::{self, BinaryOperator, FunctionArguments, InTarget};
 use tables::Error;
 use tables::Result;
 
@@ -64,7 +64,12 @@ pub(super) fn compared(
         && comparison == if is_all { Comparison::NotEqual } else { Comparison::Equal }
     {
         let expr = Box::new(value.clone());
-        let is_in = ast::Expr::InSubquery { expr, subquery: query.clone(), negated: is_all };
+        let is_in = ast::Expr::In {
+            expr,
+            target: InTarget::Subquery(query.clone()),
+            negated: is_all,
+            global: false,
+        };
         return Ok(binder.expr(&is_in)?.expr);
     }
     let value = binder.expr(value)?;

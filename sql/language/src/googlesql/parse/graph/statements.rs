@@ -4,8 +4,8 @@ use super::ast::{Columns, Page, Projection, Query, Stage, Statement};
 use super::reader::Reader;
 use crate::googlesql::parse::{expected, position, unsupported};
 use sqlparser::ast::{
-    Expr, Ident, OrderByExpr, OrderByOptions, SelectItem, SelectItemQualifiedWildcardKind,
-    SetOperator,
+    Expr, Ident, OrderByExpr, OrderByOptions, OrderBySort, SelectItem,
+    SelectItemQualifiedWildcardKind, SetOperator,
 };
 use sqlparser::tokenizer::Token;
 use tables::{Error, Result};
@@ -203,8 +203,9 @@ impl Reader<'_> {
                 ("DESC", false),
                 ("DESCENDING", false),
             ]);
+            let sort = asc.map(|asc| if asc { OrderBySort::Asc } else { OrderBySort::Desc });
             let nulls_first = choice(&[("NULLS FIRST", true), ("NULLS LAST", false)]);
-            Ok(OrderByExpr { expr, options: OrderByOptions { asc, nulls_first }, with_fill: None })
+            Ok(OrderByExpr { expr, options: OrderByOptions { sort, nulls_first }, with_fill: None })
         })
     }
 
