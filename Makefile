@@ -7,8 +7,6 @@ MAKEFLAGS += --no-print-directory
 
 PROFILE = quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
-# The package `sql` would bring DataFusion.
-EVERYTHING = --workspace --exclude sql
 CARGO = scripts/cargo.sh
 # Runs a command in the copy of the sources that all checkouts share. With PROGRAM_TOO, this checkout
 # then gets the program.
@@ -66,26 +64,26 @@ tidy:
 
 # `clippy` has the same packages and flags, and so reuses this work.
 clippy-product:
-	@$(CARGO) clippy $(EVERYTHING) --lib --bins -- -D warnings
+	@$(CARGO) clippy --workspace --lib --bins -- -D warnings
 
 test-build:
-	@$(CARGO) build $(EVERYTHING) --lib --bins --examples --tests --keep-going
+	@$(CARGO) build --workspace --lib --bins --examples --tests --keep-going
 
 test-run:
-	@$(SHARED) scripts/test.sh $(EVERYTHING) --tests
+	@$(SHARED) scripts/test.sh --workspace --tests
 
 test-slow: test-build ## browsers, outside clients, S3, all experiments and long ranges of seeds
-	@$(SHARED) scripts/test.sh $(EVERYTHING) --tests --slow
+	@$(SHARED) scripts/test.sh --workspace --tests --slow
 
 test-docs:
-	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
+	@$(CARGO) test --workspace --doc --no-fail-fast
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
 	@SQL_FILES=$(FILES) $(CARGO) test -p client --test cases --test sql_cases --no-fail-fast -- --nocapture cases_have
 
 controls: ## only the planted faults, which checkers must catch
-	@$(SHARED) scripts/test.sh $(EVERYTHING) --test 'plant*'
-	@$(SHARED) scripts/test.sh $(EVERYTHING) --test all --test rules --test access plants::
+	@$(SHARED) scripts/test.sh --workspace --test 'plant*'
+	@$(SHARED) scripts/test.sh --workspace --test all --test rules --test access plants::
 
 features:
 	@scripts/check-features.sh
@@ -117,11 +115,12 @@ alone: ## each released library and the program by itself, because other package
 		$(ONCE) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
-SCAN = -p sql --features datafusion
+SCAN = -p meridian-session -p tests --features tests/datafusion
 datafusion: ## `sql::scan`: its tests, example, lints and documentation
-	@$(ENV) && $(SHARED) sh -c 'cargo test --locked --profile once $(SCAN) && "$${CARGO_TARGET_DIR:-target}/once/examples/datafusion"'
-	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) $(SCAN) --all-targets --no-deps -- -D warnings
-	@$(ENV) && RUSTDOCFLAGS="-D warnings" $(ONCE) cargo doc $(CARGO_FLAGS) $(SCAN) --no-deps
+	@$(ENV) && $(SHARED) cargo test --locked --profile once $(SCAN) --test scan
+	@$(ENV) && $(SHARED) cargo run --locked --profile once -p tests --features datafusion --example datafusion
+	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) $(SCAN) --test scan --example datafusion --no-deps -- -D warnings
+	@$(ENV) && RUSTDOCFLAGS="-D warnings" $(ONCE) cargo doc $(CARGO_FLAGS) $(SCAN) --lib --no-deps
 
 installs: build ## `cargo install`, packing, and projects with a Git or a path dependency
 	@$(CARGO) test --test installs
@@ -152,13 +151,13 @@ fmt-check:
 
 # With `--all-targets`, cargo would check each library once more, as a benchmark.
 clippy: ## lints, warnings are errors
-	@$(CARGO) clippy $(EVERYTHING) --lib --bins --examples --tests --bench '*' -- -D warnings
+	@$(CARGO) clippy --workspace --lib --bins --examples --tests --bench '*' -- -D warnings
 
 lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh
 
 doc: ## the documentation of all crates, warnings are errors
-	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps --keep-going
+	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --keep-going
 
 book: doc ## the manual and the API documentation as a site with search, in target/book
 	@$(SHARED) bash -c 'scripts/book.sh "$${CARGO_TARGET_DIR:-target}/doc" "$$0"' "$(abspath $(TARGET))/book"

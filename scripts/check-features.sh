@@ -21,20 +21,20 @@ rule() {
     fi
 }
 
-tests=$(packages --workspace --exclude sql --features cli/plants)
+tests=$(packages --workspace --features cli/plants)
 # `cargo tree` confuses the dependencies of build scripts with the others, so they are left out here.
 demo=$(packages -e normal -p cli -p tests --features cli/plants)
 published=$(packages -e no-dev -p cli)
 embedded=$(packages -e no-dev -p client --all-features)
 connected=$(packages -e no-dev -p client --no-default-features)
 default=$(packages)
-with_scan=$(packages -p sql)
+with_scan=$(packages -p tests --features datafusion)
 
 rule "the demo has the features of the tests; name each new test dependency in tests/Cargo.toml" \
     "$demo" "$published" -vxF -e "$tests"
 rule "a published binary has no planted faults" "$published" "$demo" -E '[[,]plants[],]'
 # `parquet` needs arrow-bit-utils.
-rule "only the package sql needs DataFusion" "$tests"$'\n'"$default"$'\n'"$embedded" "$with_scan" \
+rule "only sql::scan needs DataFusion" "$tests"$'\n'"$default"$'\n'"$embedded" "$with_scan" \
     -P '^(datafusion|arrow(?!-bit-utils))'
 rule "programs compile no fuzzer and no laboratory" "$embedded" "$demo" -E '^meridian-(fuzz|lab) '
 for name in rocksdb librocksdb-sys bindgen; do

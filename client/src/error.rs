@@ -2,7 +2,7 @@
 
 use crate::clocks::Whose;
 use spanserver::storage::StorageError;
-use sql::{Code, SqlError};
+use sql::Code;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -87,7 +87,7 @@ pub enum OpenError {
     },
     /// The groups have no leaders, or the catalog cannot be read.
     #[error("the universe is unavailable: {0}")]
-    NotServing(SqlError),
+    NotServing(sql::Error),
 }
 
 impl OpenError {
@@ -127,7 +127,7 @@ impl From<OpenError> for sql::Error {
             | OpenError::Io { .. } => Code::InvalidArgument,
             OpenError::Format { .. } => Code::Unsupported,
             OpenError::Damaged { .. } | OpenError::Storage(_) => Code::Internal,
-            OpenError::NotServing(cause) => cause.kind.into(),
+            OpenError::NotServing(cause) => cause.kind().into(),
         };
         let converted = sql::Error::new(code, error.to_string());
         error.hint().into_iter().fold(converted, sql::Error::with_hint)

@@ -116,7 +116,7 @@ impl Faults {
 
 /// Whether a key is in the root group, or holds a sample, which a background task writes at any time.
 fn is_internal(key: &[u8]) -> bool {
-    let samples = sql::live::Prefix::of(key).key(&root_rows::key(root_rows::SAMPLE, b""));
+    let samples = sql::Prefix::of(key).key(&root_rows::key(root_rows::SAMPLE, b""));
     key.starts_with(&ROOT_PREFIX) || key.starts_with(&samples)
 }
 

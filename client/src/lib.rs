@@ -34,7 +34,7 @@
 //! ```
 //!
 //! [`Db::open`](api::Db::open) lists the addresses, also those with TLS. [`FromValue`] lists the
-//! types of columns. Use a [`NanoTimestamp`] for a `TIMESTAMP` in a key.
+//! types of columns.
 //!
 //! ## Queries
 //! A statement is its text, a pair of its text and its parameters, or a prepared statement. On a
@@ -172,25 +172,6 @@
 //! | `embedded` (default) | universes in folders. Without it, a program only connects to servers, and does not compile RocksDB |
 //! | `simulated` | `DbBuilder::simulate`, which runs a program in simulated time, with faults from a seed |
 //!
-//! ## Older calls
-//! These keep working. Most of them fail with an [`SqlError`], which `?` converts to an [`Error`].
-//!
-//! | older | successor |
-//! |---|---|
-//! | [`prelude`] | [`api`] |
-//! | [`Connection::open`] | [`Db::open`](api::Db::open) |
-//! | [`Universe::builder`], `Universe::simulated` | [`Db::builder`](api::Db::builder) |
-//! | [`Databases`] | [`Db::create_database`](api::Db::create_database) and its neighbours |
-//! | [`Database::run`] | [`Database::transact`] |
-//! | [`Database::read_only`] | [`snapshot`](api::DatabaseCalls::snapshot) |
-//! | [`Database::begin_transaction`] | [`begin`](api::DatabaseCalls::begin) |
-//! | [`Session::execute`] | [`SessionCalls`](api::SessionCalls) |
-//! | [`Transaction::query`], [`Typed`] | [`Queries`], [`Streams`](api::Streams) |
-//! | [`Transaction::execute`], [`Database::apply`] | [`Writes`], [`Edits`](api::Edits) |
-//! | [`Database::batch_write`] | [`mutate_groups`](api::DatabaseCalls::mutate_groups) |
-//! | [`Transaction::delete_range`], [`Transaction::delete_prefix`] | [`delete_keys`](api::Edits::delete_keys) |
-//! | [`Record::get`] | [`column`](api::Columns::column) |
-//!
 //! ## Not in this crate
 //! This crate implements no protocol of its own. `spanserver` contains the servers, `txn` the
 //! client and server sides of transactions, and `rpc` the messages between them.
@@ -202,8 +183,6 @@ mod address;
 #[cfg(feature = "embedded")]
 mod clocks;
 mod connect;
-#[cfg(feature = "embedded")]
-mod connection;
 #[cfg(feature = "embedded")]
 mod error;
 #[cfg(feature = "embedded")]
@@ -225,7 +204,6 @@ mod users;
 #[cfg(feature = "embedded")]
 pub use self::{
     clocks::{ClockChangeError, Clocks, NodeClock, Whose},
-    connection::{Connection, ConnectionError},
     error::OpenError,
     faults::Faults,
     universe::{Builder, Universe, UniverseStats},
@@ -245,8 +223,7 @@ pub use proto::universe::UniverseMap;
 pub use proto::{GroupId, NodeId};
 pub use queries::{Pending, Queries, Sql, Writes};
 pub use rows::{
-    ArrayElement, ColumnIndex, FromRow, FromValue, NanoTimestamp, Record, ToRow, ToValue, Typed,
-    decimal,
+    ArrayElement, ColumnIndex, FromRow, FromValue, NanoTimestamp, Record, ToRow, ToValue,
 };
 pub use rpc::security::{Security, SecurityError};
 pub use scripts::Scripts;
@@ -259,24 +236,14 @@ pub use sql::{ChangeBatch, ChangeKind, RowChange, Watch, WatchBuilder};
 pub use sql::{
     Code, Database, Databases, Element, Error, ErrorKind, Field, JobKind, JobProgress, JobWatcher,
     MoveWatcher, Mutation, MutationKind, Params, Prepared, ReadOnlyTransaction, ResultSet, Session,
-    SqlError, StatementKind, Transaction, TransactionBuilder, Type, Value, params,
+    StatementKind, Transaction, TransactionBuilder, Type, Value, params,
 };
-pub use sql::{Position, Profile, ProfileStep, ResultColumn, Row, Struct, Tag, timestamp_text};
+pub use sql::{Command, Position, Profile, ProfileStep, ResultColumn, Row, Struct, timestamp_text};
 pub use truetime::Timestamp;
 pub use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 pub use txn::client::{
     Client, MoveStep, MovedRange, Retryable, SessionToken, TimestampBound, TransactionOptions,
 };
-
-/// The imports of older programs. Its successor is [`api`].
-pub mod prelude {
-    pub use crate::{
-        Code, Database, FromRow, Mutation, Params, Queries, Record, Scripts, SqlValue,
-        TimestampBound, ToRow, Transaction, Typed, Writes, params,
-    };
-    #[cfg(feature = "embedded")]
-    pub use crate::{Connection, Universe};
-}
 
 /// The types that rows and streams use, so that a program need not depend on their crates.
 pub mod types {

@@ -10,7 +10,7 @@ use crate::queries::{Queries, Writes};
 use crate::scripts::{in_script, run, unended};
 use futures::future::{Either, select};
 use sha2::{Digest, Sha256};
-use sql::live::internal::Parsed;
+use sql::internal::Parsed;
 use sql::{Code, Database, Error, Params, Session, StatementText, Transaction, split};
 use std::collections::BTreeMap;
 use std::fs;
@@ -207,7 +207,7 @@ impl Work<'_> {
     /// batch, or one other statement. Records and returns how many statements are then done.
     async fn step(&self, session: &mut Session, first: usize) -> Result<usize, Error> {
         let is = |statement: &StatementText<'_>, kind: fn(&Parsed) -> bool| {
-            self.database.live().parse(statement.sql).is_ok_and(|parsed| kind(&parsed))
+            self.database.parse(statement.sql).is_ok_and(|parsed| kind(&parsed))
         };
         let changes =
             self.statements[first..].iter().take_while(|of| is(of, Parsed::is_dml)).count();

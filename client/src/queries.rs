@@ -3,12 +3,10 @@
 use crate::rows::{FromRow, FromValue, ToRow, ToValue};
 use crate::target::{Bound, Target, key_values};
 use futures::future::BoxFuture;
-use sql::live::internal::Parsed;
+use sql::internal::Parsed;
 use sql::{Database, Error, Params, Prepared, ReadOnlyTransaction, Transaction};
 use std::borrow::Cow;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
-use tables::convert::ToLive;
 
 /// A statement with its parameters. A call that takes one accepts `"SELECT 1"`, a pair such as
 /// `("SELECT @a", params! { "a" => 1 })`, or a [prepared statement](crate::api::Bind).
@@ -24,10 +22,6 @@ enum Source<'a> {
     Prepared(&'a Prepared),
 }
 
-// `Sql` is released with these traits. Only the caches of a prepared statement can change.
-impl UnwindSafe for Source<'_> {}
-impl RefUnwindSafe for Source<'_> {}
-
 impl<'a> Sql<'a> {
     pub(crate) fn prepared(statement: &'a Prepared, params: Params) -> Sql<'a> {
         Sql { source: Source::Prepared(statement), params: Cow::Owned(params) }
@@ -36,14 +30,14 @@ impl<'a> Sql<'a> {
     pub(crate) fn bound(
         &self,
         parse: impl FnOnce(&str) -> Result<Arc<Parsed>, Error>,
-    ) -> Result<Bound, Error> {
-        let params = self.params.to_live();
+    ) -> Result<Bound<'_>, Error> {
         match &self.source {
-            Source::Text(text) => Ok((parse(text)?, params)),
-            Source::Prepared(statement) => {
-                let (parsed, params) = statement.live().bind(Cow::Owned(params))?;
-                Ok((parsed, params.into_owned()))
+            Source::Text(text) => {
+                let parsed = parse(text)?;
+                let arguments = parsed.arguments(&self.params)?;
+                Ok((parsed, arguments))
             }
+            Source::Prepared(statement) => statement.with_arguments(&self.params),
         }
     }
 }
@@ -155,18 +149,18 @@ pub trait Executor: Sync {
 
 impl Executor for Database {
     fn call_target(this: &Self) -> Target<'_> {
-        Target::Database(this.live())
+        Target::Database(this)
     }
 }
 
 impl Executor for Transaction {
     fn call_target(this: &Self) -> Target<'_> {
-        Target::ReadWrite(this.live())
+        Target::ReadWrite(this)
     }
 }
 
 impl Executor for ReadOnlyTransaction {
     fn call_target(this: &Self) -> Target<'_> {
-        Target::ReadOnly(this.live())
+        Target::ReadOnly(this)
     }
 }

@@ -3,7 +3,7 @@
 use crate::migrations;
 use crate::queries::Pending;
 use crate::target::affected;
-use sql::live::split_in;
+use sql::split_in;
 use sql::{Code, Database, Error, Position, Session, StatementText};
 use std::path::Path;
 
@@ -32,7 +32,7 @@ impl Scripts for Database {
         Box::pin(async move {
             let script = script.trim_start_matches('\u{feff}');
             let mut session = self.new_session();
-            for statement in split_in(script, self.live().dialect()) {
+            for statement in split_in(script, self.dialect()) {
                 let done = run(&mut session, statement.sql).await;
                 done.map_err(|error| in_script(error, &statement, script))?;
             }
@@ -47,7 +47,7 @@ impl Scripts for Database {
 }
 
 pub(crate) async fn run(session: &mut Session, sql: &str) -> Result<(), Error> {
-    affected(session.begin().execute(sql).await?).await.map(drop)
+    affected(session.execute(sql).await?).await.map(drop)
 }
 
 pub(crate) fn unended() -> Error {

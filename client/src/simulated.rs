@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use sim::options::Options;
 use sim::program::{Port, ProgramWorld};
 use sim::world::World;
-use sql::{Database, Databases, SqlError};
+use sql::{Database, Databases};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,26 +46,8 @@ const ATTEMPT_MS: (u64, u64) = (700, 3_000);
 
 impl Universe {
     /// Prepares a simulated universe with three replicas. The seed determines everything that the
-    /// program does not determine itself, such as delays and where faults occur. Its successor is
+    /// program does not determine itself, such as delays and where faults occur. Programs call
     /// [`DbBuilder::simulate`](crate::api::DbBuilder::simulate).
-    ///
-    /// ```
-    /// use client::{SqlError, Typed, Universe, params};
-    ///
-    /// let run = Universe::simulated(7).run(|universe| async move {
-    ///     let db = universe.database();
-    ///     db.session().execute("CREATE TABLE seats (id INT64) PRIMARY KEY (id)").await?;
-    ///     universe.faults().abort_next_commit();
-    ///     let insert = "INSERT INTO seats (id) VALUES (1)";
-    ///     db.run(|txn| async move { txn.execute(insert, &params! {}).await }).await?;
-    ///     let seats = db.session().execute("SELECT COUNT(*) FROM seats").await?;
-    ///     assert_eq!(seats.first::<(i64,)>().await?, Some((1,)));
-    ///     Ok::<(), SqlError>(())
-    /// })?;
-    /// run.value?;
-    /// assert!(run.anomalies.is_empty(), "{}", run.anomalies[0]);
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
     pub fn simulated(seed: u64) -> Simulation {
         Universe::builder().simulated(seed)
     }
@@ -298,15 +280,14 @@ impl SimulatedUniverse {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub async fn connect(&self) -> Result<Arc<Database>, SqlError> {
+    pub async fn connect(&self) -> Result<Arc<Database>, sql::Error> {
         Ok(self.processes.start().await?.0)
     }
 
     /// Like [`connect`](Self::connect). The port can kill the process.
     #[doc(hidden)]
-    pub async fn connect_mortal(&self) -> Result<(Arc<sql::live::Database>, Port), sql::Error> {
-        let (database, port) = self.processes.start().await?;
-        Ok((database.live().clone(), port))
+    pub async fn connect_mortal(&self) -> Result<(Arc<sql::Database>, Port), sql::Error> {
+        self.processes.start().await
     }
 
     /// Returns a handle for injecting faults into upcoming commits of any process.
@@ -353,7 +334,7 @@ impl SimulatedUniverse {
         }
         let tally = world.world().tally();
         let trace_hash = world.world().trace_hash();
-        Ok(SimulatedRun { value, anomalies: world.anomalies(&catalogs), tally, trace_hash })
+        Ok(SimulatedRun { value, anomalies: world.anomalies_in(&catalogs), tally, trace_hash })
     }
 }
 
@@ -367,7 +348,7 @@ struct Processes {
 }
 
 impl Processes {
-    async fn start(&self) -> Result<(Arc<Database>, Port), SqlError> {
+    async fn start(&self) -> Result<(Arc<Database>, Port), sql::Error> {
         let port = self.world.lock().connect();
         let number = u64::from(port.number());
         let config = ClientConfig {

@@ -5,27 +5,27 @@ use crate::queries::{Pending, Sql};
 use crate::rows::{FromRow, FromValue, Record, ToValue, records};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use sql::live::{self, internal::Parsed};
-use sql::{Code, Error, Mutation, Row, Value};
+use sql::internal::Parsed;
+use sql::{Code, Database, Error, Mutation, Params, ReadOnlyTransaction, ResultSet, Row, Session};
+use sql::{Transaction, Value};
+use std::borrow::Cow;
 use std::ops::{self, RangeBounds};
 use std::sync::Arc;
-use tables::convert::{Release, ToLive};
 use txn::client::TimestampBound;
 
 /// Where a call runs.
-#[doc(hidden)]
 pub enum Target<'a> {
     /// In a transaction of its own.
-    Database(&'a live::Database),
-    ReadWrite(&'a live::Transaction),
-    ReadOnly(&'a live::ReadOnlyTransaction),
-    Session(&'a mut live::Session),
+    Database(&'a Database),
+    ReadWrite(&'a Transaction),
+    ReadOnly(&'a ReadOnlyTransaction),
+    Session(&'a mut Session),
 }
 
 /// A statement with the values of its parameters.
-pub(crate) type Bound = (Arc<Parsed>, live::Params);
+pub(crate) type Bound<'p> = (Arc<Parsed>, Cow<'p, Params>);
 
-type KeyRange = (ops::Bound<live::Row>, ops::Bound<live::Row>);
+type KeyRange = (ops::Bound<Row>, ops::Bound<Row>);
 
 /// Takes the rows of a call, or refuses them.
 type Accept<'a> = Box<dyn Fn(&[Record]) -> Result<(), Error> + Send + Sync + 'a>;
@@ -33,20 +33,20 @@ type Accept<'a> = Box<dyn Fn(&[Record]) -> Result<(), Error> + Send + Sync + 'a>
 /// The calls that convert rows. They are compiled for each type, so they are short.
 impl<'a> Target<'a> {
     pub(crate) fn all<T: FromRow + Send + 'a>(self, sql: Sql<'a>) -> Pending<'a, Vec<T>> {
-        self.fetch(sql, usize::MAX, |rows| rows.iter().map(from_row).collect())
+        self.fetch(sql, usize::MAX, |rows| rows.iter().map(T::from_row).collect())
     }
 
     pub(crate) fn one<T: FromRow + Send + 'a>(self, sql: Sql<'a>) -> Pending<'a, T> {
-        self.fetch(sql, 1, |rows| from_row(only(rows)?))
+        self.fetch(sql, 1, |rows| T::from_row(only(rows)?))
     }
 
     pub(crate) fn optional<T: FromRow + Send + 'a>(self, sql: Sql<'a>) -> Pending<'a, Option<T>> {
-        self.fetch(sql, 1, |rows| rows.first().map(from_row).transpose())
+        self.fetch(sql, 1, |rows| rows.first().map(T::from_row).transpose())
     }
 
     pub(crate) fn scalar<T: FromValue + Send + 'a>(self, sql: Sql<'a>) -> Pending<'a, T> {
         self.fetch(sql, 1, |rows| match only(rows)? {
-            row if row.columns().len() == 1 => Ok(row.get(0)?),
+            row if row.columns().len() == 1 => row.get(0),
             row => {
                 let message = format!("the result has {} columns, not one", row.columns().len());
                 Err(Error::type_error(message).with_hint("read a tuple with query_one"))
@@ -63,13 +63,13 @@ impl<'a> Target<'a> {
                 return Ok(stream::iter(rows).map(Ok).boxed());
             }
             let rows = record_stream(self.query(&statement).await?);
-            Ok(rows.map(|row| from_row(&row?)).boxed())
+            Ok(rows.map(|row| T::from_row(&row?)).boxed())
         })
     }
 
-    pub(crate) fn get<T: FromRow>(self, table: &'a str, key: live::Row) -> Pending<'a, Option<T>> {
+    pub(crate) fn get<T: FromRow>(self, table: &'a str, key: Row) -> Pending<'a, Option<T>> {
         let record = self.record(table, key);
-        Box::pin(async move { record.await?.as_ref().map(from_row).transpose() })
+        Box::pin(async move { record.await?.as_ref().map(T::from_row).transpose() })
     }
 
     /// Runs a statement that may return `rows_max` rows.
@@ -101,7 +101,6 @@ impl<'a> Target<'a> {
 
     pub(crate) fn mutate(self, mutations: Vec<Mutation>) -> Pending<'a, ()> {
         Box::pin(async move {
-            let mutations = mutations.to_live();
             if let Target::Database(database) = self {
                 // This checks new keys in the commit, which saves a round trip.
                 return database.apply(mutations).await.map(drop);
@@ -111,13 +110,13 @@ impl<'a> Target<'a> {
         })
     }
 
-    pub(crate) fn delete(self, table: &'a str, keys: Vec<live::Row>) -> Pending<'a, ()> {
+    pub(crate) fn delete(self, table: &'a str, keys: Vec<Row>) -> Pending<'a, ()> {
         self.change(move |txn| {
             let keys = keys.clone();
             async move {
                 let table = txn.table(table).await?;
-                let deletions: Vec<live::Mutation> =
-                    keys.into_iter().map(|key| live::Mutation::deletion(&table, key)).collect();
+                let deletions: Vec<Mutation> =
+                    keys.into_iter().map(|key| Mutation::deletion(&table, key)).collect();
                 txn.buffer_all(&deletions).await
             }
         })
@@ -147,7 +146,7 @@ impl<'a> Target<'a> {
         })
     }
 
-    fn record(self, table: &'a str, key: live::Row) -> Pending<'a, Option<Record>> {
+    fn record(self, table: &'a str, key: Row) -> Pending<'a, Option<Record>> {
         Box::pin(async move {
             let (row, table) = match self {
                 Target::Database(database) => {
@@ -162,7 +161,7 @@ impl<'a> Target<'a> {
         })
     }
 
-    fn bind(&self, sql: &Sql<'_>) -> Result<Bound, Error> {
+    fn bind<'p>(&self, sql: &'p Sql<'_>) -> Result<Bound<'p>, Error> {
         sql.bound(|text| match self {
             Target::Database(database) => database.parse(text),
             Target::ReadWrite(txn) => txn.parse(text),
@@ -172,7 +171,7 @@ impl<'a> Target<'a> {
     }
 
     /// Runs a statement if it returns rows and changes nothing.
-    async fn query(self, statement: &Bound) -> Result<live::ResultSet, Error> {
+    async fn query(self, statement: &Bound<'_>) -> Result<ResultSet, Error> {
         let may_run = match self {
             Target::Database(_) => statement.0.only_reads(),
             Target::Session(_) => statement.0.only_reads() || statement.0.shows_variable(),
@@ -182,7 +181,7 @@ impl<'a> Target<'a> {
         if may_run { self.run(statement).await } else { Err(no_rows()) }
     }
 
-    async fn run(self, (parsed, params): &Bound) -> Result<live::ResultSet, Error> {
+    async fn run(self, (parsed, params): &Bound<'_>) -> Result<ResultSet, Error> {
         match self {
             Target::Database(_) if parsed.needs_session() => {
                 let message = "this statement has no effect without a session";
@@ -200,7 +199,7 @@ impl<'a> Target<'a> {
     fn change<T, W, F>(self, work: W) -> Pending<'a, T>
     where
         T: Send + 'static,
-        W: Fn(live::Transaction) -> F + Send + Sync + 'a,
+        W: Fn(Transaction) -> F + Send + Sync + 'a,
         F: Future<Output = Result<T, Error>> + Send + 'a,
     {
         self.change_boxed(Box::new(move |txn| Box::pin(work(txn))))
@@ -209,7 +208,7 @@ impl<'a> Target<'a> {
     /// Under a bound that names a lifetime, the compiler keeps none of its proofs of `Send`.
     fn change_boxed<T: Send + 'static>(
         self,
-        work: Box<dyn Fn(live::Transaction) -> Pending<'a, T> + Send + Sync + 'a>,
+        work: Box<dyn Fn(Transaction) -> Pending<'a, T> + Send + Sync + 'a>,
     ) -> Pending<'a, T> {
         match self {
             Target::Database(database) => {
@@ -223,11 +222,10 @@ impl<'a> Target<'a> {
 }
 
 /// Returns the values of a primary key. A key of several columns is a tuple.
-pub(crate) fn key_values(key: impl ToValue) -> live::Row {
+pub(crate) fn key_values(key: impl ToValue) -> Row {
     match key.to_value() {
-        time if time.has_nanos() => vec![time.to_live()],
-        Value::Struct(parts) => parts.values.to_live(),
-        value => vec![value.to_live()],
+        Value::Struct(parts) => parts.values,
+        value => vec![value],
     }
 }
 
@@ -237,12 +235,12 @@ pub(crate) fn key_range<K: ToValue + Clone>(keys: impl RangeBounds<K>) -> KeyRan
 }
 
 /// Runs a statement to its end, and returns the number of changed rows.
-pub(crate) async fn affected(mut result: live::ResultSet) -> Result<u64, Error> {
+pub(crate) async fn affected(mut result: ResultSet) -> Result<u64, Error> {
     while result.next_batch().await?.is_some() {}
     Ok(result.affected.unwrap_or(0))
 }
 
-async fn collect(mut result: live::ResultSet, rows_max: usize) -> Result<Vec<Record>, Error> {
+async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, Error> {
     if result.columns.is_empty() {
         return Err(no_rows());
     }
@@ -257,7 +255,7 @@ async fn collect(mut result: live::ResultSet, rows_max: usize) -> Result<Vec<Rec
     Ok(records_of(&result, rows))
 }
 
-fn record_stream(result: live::ResultSet) -> Rows<Record> {
+fn record_stream(result: ResultSet) -> Rows<Record> {
     let batches = stream::try_unfold(result, |mut result| async move {
         let batch = result.next_batch().await?;
         Ok::<_, Error>(batch.map(|rows| (records_of(&result, rows), result)))
@@ -265,17 +263,17 @@ fn record_stream(result: live::ResultSet) -> Rows<Record> {
     batches.map_ok(|rows| stream::iter(rows).map(Ok::<Record, Error>)).try_flatten().boxed()
 }
 
-fn records_of(result: &live::ResultSet, rows: Vec<live::Row>) -> Vec<Record> {
-    records(result.columns.iter().map(|column| &column.name), rows.release())
+fn records_of(result: &ResultSet, rows: Vec<Row>) -> Vec<Record> {
+    records(result.columns.iter().map(|column| &column.name), rows)
 }
 
 /// Names the values of a row. Hidden columns come last, so that a tuple reads it like `SELECT *`.
-fn named(table: &live::catalog::Table, row: live::Row) -> Record {
+fn named(table: &sql::catalog::Table, row: Row) -> Record {
     let mut cells: Vec<_> = table.columns().iter().zip(row).collect();
     cells.retain(|(column, _)| !column.filling);
     cells.sort_by_key(|(column, _)| column.hidden);
     let (names, values): (Vec<&String>, Row) =
-        cells.into_iter().map(|(column, value)| (&column.name, value.release::<Value>())).unzip();
+        cells.into_iter().map(|(column, value)| (&column.name, value)).unzip();
     records(names.into_iter(), vec![values]).remove(0)
 }
 
@@ -288,8 +286,4 @@ fn only(rows: &[Record]) -> Result<&Record, Error> {
     rows.first().ok_or_else(|| {
         Error::new(Code::NotFound, "the result has no row").with_hint("call query_optional")
     })
-}
-
-fn from_row<T: FromRow>(row: &Record) -> Result<T, Error> {
-    Ok(T::from_row(row)?)
 }

@@ -12,11 +12,10 @@ use proto::{GroupId, NodeId};
 use spanserver::Settings;
 use spanserver::runtime::{InProcess, Node, NodeConfig, TokioClock, readers_for_all_cores};
 use spanserver::storage::{CacheLimits, Engine, Rocks, StorageError};
-use sql::{Database, Databases, ErrorKind, MAIN, SqlError};
+use sql::{Database, Databases, Error, ErrorKind, MAIN};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tables::convert::Release;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use truetime::spec::{ClockChange, ClockChoices, ClockSpec, ClockSpecs};
@@ -276,12 +275,11 @@ impl Universe {
         let folder = Arc::new(folder);
         let raise = raise(&folder, &nodes);
         let databases =
-            sql::live::Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
+            sql::Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
         databases.set_user_service(crate::users::service(client.clone(), &folder, raise));
-        let databases: Arc<Databases> = databases.release();
         let database = match databases.open(MAIN).await {
             // The first read waits for an election, which can outlast a short retention period.
-            Err(error) if error.kind == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
+            Err(error) if error.kind() == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
             opened => opened,
         };
         let database = database.map_err(OpenError::NotServing)?;
@@ -311,7 +309,7 @@ impl Universe {
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
-    pub async fn open_database(&self, name: &str) -> Result<Arc<Database>, SqlError> {
+    pub async fn open_database(&self, name: &str) -> Result<Arc<Database>, Error> {
         self.databases().open(name).await
     }
 
@@ -462,7 +460,7 @@ pub fn replace_client(
 
 /// Returns the function that raises a folder's level when a statement needs it, and then notifies
 /// the servers.
-fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::live::Raise {
+fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::Raise {
     // A database that is still in use must not keep the folder locked.
     let folder = Arc::downgrade(folder);
     let nodes: Vec<Weak<Node>> = nodes.iter().map(Arc::downgrade).collect();

@@ -4,8 +4,8 @@ use crate::folder::Folder;
 use access::{Account, Actor, BeforeFirstUser, Check, Error};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ok};
-use sql::live::Raise;
-use sql::live::internal::UserService;
+use sql::Raise;
+use sql::internal::UserService;
 use std::sync::{Arc, Weak};
 use txn::client::Client;
 

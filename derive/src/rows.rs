@@ -32,7 +32,7 @@ pub fn from_row(input: &DeriveInput) -> syn::Result<Code> {
     let (generics, arguments, bounds) = generics.split_for_impl();
     Ok(quote! {
         impl #generics #krate::FromRow for #name #arguments #bounds {
-            fn from_row(row: &#krate::Record) -> ::std::result::Result<Self, #krate::SqlError> {
+            fn from_row(row: &#krate::Record) -> ::std::result::Result<Self, #krate::Error> {
                 ::std::result::Result::Ok(Self { #(#values),* })
             }
         }

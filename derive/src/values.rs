@@ -10,13 +10,10 @@ pub fn sql_value(input: &DeriveInput) -> syn::Result<Code> {
     let options = TypeOptions::of(&input.attrs)?;
     let krate = &options.krate;
     let mut generics = input.generics.clone();
-    let mut keeps_nanos = quote!(false);
     let (read, write) = match &input.data {
         Data::Struct(data) if data.fields.len() == 1 => {
             let traits = quote!(#krate::FromValue + #krate::ToValue);
             data.fields.iter().for_each(|field| add_bound(&mut generics, field, traits.clone()));
-            let inner = data.fields.iter().next().map(|field| &field.ty);
-            keeps_nanos = quote!(<#inner as #krate::FromValue>::KEEPS_NANOS);
             let member = data.fields.members().next();
             (
                 quote!(#krate::FromValue::from_value(value).map(|inner| Self { #member: inner })),
@@ -35,8 +32,6 @@ pub fn sql_value(input: &DeriveInput) -> syn::Result<Code> {
     let (generics, arguments, bounds) = generics.split_for_impl();
     Ok(quote! {
         impl #generics #krate::FromValue for #name #arguments #bounds {
-            const KEEPS_NANOS: bool = #keeps_nanos;
-
             fn from_value(value: &#krate::Value) -> ::std::option::Option<Self> {
                 #read
             }

@@ -58,7 +58,7 @@ async fn in_role(database: Arc<Database>, role: Option<&str>) -> Result<Arc<Data
 impl Gateway {
     /// Serves the databases of a universe.
     #[doc(hidden)]
-    pub fn over(databases: Arc<Databases>) -> Gateway {
+    pub fn new(databases: Arc<Databases>) -> Gateway {
         let ambient = Arc::new(Ambient::new(databases.client().clone()));
         Gateway {
             registry: Arc::new(Registry::new(databases)),

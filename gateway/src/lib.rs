@@ -39,7 +39,6 @@ mod kinds;
 mod names;
 mod refused;
 mod registry;
-mod released;
 mod rest;
 mod server;
 mod services;

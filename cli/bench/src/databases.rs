@@ -74,13 +74,13 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
         let databases = with.clone();
         let model = name(0);
         let name = name(count + number + 1);
-        async move { Ok(databases.create_like(&name, &model).await.map(drop)?) }
+        async move { databases.create_like(&name, &model).await.map(drop) }
     });
     println!("{}", line("create like", &copied.await?));
     let dropped = each(clients, 2 * count + 1, move |number| {
         let databases = databases.clone();
         let name = name(number);
-        async move { Ok(databases.drop_database(&name).await?) }
+        async move { databases.drop_database(&name).await }
     });
     println!("{}", line("drop", &dropped.await?));
     Ok(())
@@ -92,7 +92,7 @@ async fn create(
     schema: &[String],
 ) -> Result<(), sql::Error> {
     let statements: Vec<&str> = schema.iter().map(|statement| &statement[..]).collect();
-    Ok(databases.create(name, &statements).await.map(drop)?)
+    databases.create(name, &statements).await.map(drop)
 }
 
 fn table(number: u32) -> String {

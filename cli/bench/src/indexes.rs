@@ -209,13 +209,13 @@ impl Rows {
     async fn insert(self, table: &'static str) -> Result<(), Error> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let id = number % self.imported * GAP + 1 + number / self.imported;
-        Ok(self.database.apply(vec![mutation(table, id)]).await.map(drop)?)
+        self.database.apply(vec![mutation(table, id)]).await.map(drop)
     }
 
     async fn import(self, batch: u64) -> Result<(), Error> {
         let rows = batch * BATCH_ROWS..(batch + 1) * BATCH_ROWS;
         let rows = rows.map(|number| mutation(IMPORTED, number * GAP));
-        Ok(self.database.apply(rows.collect()).await.map(drop)?)
+        self.database.apply(rows.collect()).await.map(drop)
     }
 
     /// Creates an index, and returns how long that took.

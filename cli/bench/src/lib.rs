@@ -130,7 +130,7 @@ async fn write_row(txn: &Transaction, table: &str, row: Row) -> Result<(), Error
     let catalog = txn.catalog();
     let columns = catalog.table(table)?.columns().iter().map(|column| &column.name[..]);
     let columns: Vec<&str> = columns.collect();
-    Ok(txn.buffer(Mutation::new(MutationKind::InsertOrUpdate, table, &columns, row)).await?)
+    txn.buffer(Mutation::new(MutationKind::InsertOrUpdate, table, &columns, row)).await
 }
 
 #[cfg(test)]

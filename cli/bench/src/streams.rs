@@ -116,7 +116,7 @@ async fn create(opened: &Opened) -> Result<Arc<Database>, Error> {
     for table in TABLES {
         spread_table(&database, table, &[i64::MIN / 2, 0, i64::MAX / 2].map(Value::from)).await?;
     }
-    database.live().leased_schema().tend_streams().await?;
+    database.leased_schema().tend_streams().await?;
     Ok(database)
 }
 

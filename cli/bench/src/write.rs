@@ -190,12 +190,12 @@ impl Rows {
         let value = random.bytes(self.value_bytes);
         if self.with_sql {
             let values = params(&[("id", id.into()), ("value", value.into())]);
-            return Ok(self.database.session().execute_with(INSERT, &values).await.map(drop)?);
+            return self.database.session().execute_with(INSERT, &values).await.map(drop);
         }
         let row = vec![id.into(), value.into()];
         let kind = MutationKind::InsertOrUpdate;
         let mutation = Mutation::new(kind, TABLE, &["id", "value"], row);
-        Ok(self.database.apply(vec![mutation]).await.map(|_| ())?)
+        self.database.apply(vec![mutation]).await.map(|_| ())
     }
 }
 

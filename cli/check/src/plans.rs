@@ -17,7 +17,7 @@ const ROWS: [usize; 3] = [5_000, 10_000, 20_000];
 /// The universe cannot be opened, an answer is wrong, or too many plans are slow.
 pub fn run(seeds: Range<u64>, shows_slow: bool) -> Result<(), Exit> {
     seeds::in_universe(async |universe, _| {
-        let (databases, mut tally) = (universe.databases().live(), Tally::default());
+        let (databases, mut tally) = (universe.databases(), Tally::default());
         let check = async |seed: u64| {
             let mut checked = plans::answers(databases, seed, &mut tally).await;
             if checked.is_ok() {
@@ -49,7 +49,7 @@ fn trips(seed: u64, settings: Settings) -> Result<(), String> {
         Options { latency_us, client_latency_us, straggler: 0.0, ..Options::program(1, 1) };
     let simulation = Universe::simulated(seed).with_options(options, Default::default());
     let run = simulation.run(|universe| async move {
-        plans::trips(universe.database().live().databases(), seed, settings).await
+        plans::trips(universe.database().databases(), seed, settings).await
     });
     run.map_err(|error| format!("seed {seed}: {error}"))?.value
 }

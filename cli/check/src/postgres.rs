@@ -49,7 +49,7 @@ pub fn run(seeds: Range<u64>, url: &str) -> Result<(), Exit> {
             let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
             Exit::failed(format!("cannot connect to PostgreSQL: {error}{cause}"))
         })?;
-        let created = universe.database().live().databases().create_postgres("postgres").await;
+        let created = universe.database().databases().create_postgres("postgres").await;
         let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
         let own =
             created.and_then(|database| Connection::new(database, &start)).map_err(Exit::failed)?;

@@ -152,7 +152,7 @@ struct Opened {
 impl Opened {
     async fn at(folder: &Path, name: &str) -> Outcome<Opened> {
         let universe = Universe::open(folder.join(name)).await?;
-        let main = universe.databases().live().open(sql::MAIN).await?;
+        let main = universe.databases().open(sql::MAIN).await?;
         Ok(Opened { universe: Some(universe), main })
     }
 

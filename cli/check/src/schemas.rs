@@ -13,7 +13,7 @@ use std::ops::Range;
 /// The universe cannot be opened, or a batch differs from its statements.
 pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     seeds::in_universe(async |universe, _| {
-        let databases = universe.databases().live();
+        let databases = universe.databases();
         databases.raise(NEWEST).await.map_err(Exit::failed)?;
         let connect = |wrap: Wrap<'_>| client::internal::replace_client(universe, wrap);
         let check = async |seed| schemas::run(databases, &connect, seed).await;

@@ -262,8 +262,8 @@ impl Opened {
     /// The `main` database.
     pub fn database(&self) -> Arc<Database> {
         match self {
-            Opened::Folder(universe) => universe.database().live().clone(),
-            Opened::Servers(cluster) => cluster.database().live().clone(),
+            Opened::Folder(universe) => universe.database().clone(),
+            Opened::Servers(cluster) => cluster.database().clone(),
         }
     }
 

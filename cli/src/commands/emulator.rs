@@ -181,7 +181,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     guard.refresh().await;
     let origins = arguments.allow_origin.clone();
     let gateway = spanner_gateway(
-        universe.databases().live().clone(),
+        universe.databases().clone(),
         origins,
         &threads,
         guard.clone(),
@@ -205,7 +205,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let pages = pages.await.map_err(Exit::failed)?;
     let mut postgres = future::pending().boxed();
     if let Some(address) = &arguments.pg_listen {
-        let databases = universe.databases().live().clone();
+        let databases = universe.databases().clone();
         if let Some(level) = &arguments.pg_isolation {
             databases.postgres_isolation.get_or_init(|| level.clone());
         }
@@ -273,7 +273,7 @@ async fn configure(
     gateway: Gateway,
     schema: &str,
 ) -> Result<Gateway, Exit> {
-    let databases = universe.databases().live();
+    let databases = universe.databases();
     databases.query_memory().set_limit(arguments.query_memory);
     databases.query_memory().set_disk_limit(arguments.query_disk);
     if arguments.strict {

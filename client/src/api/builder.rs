@@ -6,7 +6,7 @@ use crate::{Cluster, Error, Pending};
 use std::sync::Arc;
 #[cfg(feature = "embedded")]
 use {
-    crate::{Builder, Connection, OpenError, Universe},
+    crate::{Builder, OpenError, Universe},
     std::path::Path,
     std::time::Duration,
     truetime::spec::ClockChoices,
@@ -127,7 +127,18 @@ impl DbBuilder {
             );
             return Err(OpenError::Invalid(message).into());
         }
-        Ok(embedded(Connection::embed(address, self.into_servers()?).await?))
+        if let Some((scheme, _)) = address.split_once("://")
+            && !scheme.contains('/')
+        {
+            let message =
+                format!("unknown scheme {scheme}://; write a folder, or {SERVERS}HOST:PORT");
+            return Err(OpenError::Invalid(message).into());
+        }
+        let servers = self.into_servers()?;
+        Ok(embedded(match address {
+            "temporary" => servers.temporary().await?,
+            folder => servers.open(folder).await?,
+        }))
     }
 
     /// Opens the `main` database in a [folder](Db::open_path).

@@ -82,6 +82,6 @@ pub trait Columns: Sealed {
 
 impl Columns for Record {
     fn column<T: FromValue>(&self, column: impl ColumnIndex) -> Result<T, Error> {
-        Ok(self.get(column)?)
+        self.get(column)
     }
 }

@@ -43,9 +43,8 @@ fn convert<'b, T: FromRow>(
 ) -> Result<T, Error> {
     let (names, values): (Vec<String>, Vec<Value>) =
         cells.map(|(name, value)| (name.to_owned(), value.clone())).unzip();
-    T::from_row(&records(names.iter(), vec![values])[0]).map_err(|error| {
-        Error::from(error).within(format!("a change of `{table}`")).with_table(table)
-    })
+    T::from_row(&records(names.iter(), vec![values])[0])
+        .map_err(|error| error.within(format!("a change of `{table}`")).with_table(table))
 }
 
 fn with_capture_hint(error: Error) -> Error {

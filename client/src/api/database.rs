@@ -7,7 +7,6 @@ use crate::{CommitReceipt, Database, Error, Mutation, Pending, Queries, Writes, 
 use crate::{ReadOnlyTransaction, TimestampBound, Transaction};
 use futures::future::BoxFuture;
 use std::ops::Deref;
-use tables::convert::{Release, ToLive};
 
 /// The calls that only a [`Database`] has.
 pub trait DatabaseCalls: Sealed {
@@ -31,20 +30,18 @@ pub trait DatabaseCalls: Sealed {
 
 impl DatabaseCalls for Database {
     fn snapshot(&self, bound: TimestampBound) -> Pending<'_, ReadOnlyTransaction> {
-        Box::pin(async move { self.live().read_only(bound).await.release() })
+        Box::pin(self.read_only(bound))
     }
 
     fn begin(&self) -> Pending<'_, ManualTransaction> {
-        Box::pin(async move {
-            Ok(ManualTransaction::new(self.live().begin_transaction(None).await?.release()))
-        })
+        Box::pin(async move { Ok(ManualTransaction::new(self.begin_transaction(None).await?)) })
     }
 
     fn mutate_groups(
         &self,
         groups: Vec<Vec<Mutation>>,
     ) -> BoxFuture<'_, Vec<Result<CommitReceipt, Error>>> {
-        Box::pin(self.live().batch_write(groups.to_live()))
+        Box::pin(self.batch_write(groups))
     }
 
     fn migrate_embedded(&self, files: &[(&str, &str)]) -> Pending<'_, Vec<String>> {
@@ -68,7 +65,7 @@ impl ManualTransaction {
     /// After `Aborted`, nothing was written: run the whole transaction again. After
     /// `OutcomeUnknown`, all writes took effect or none did.
     pub fn commit(self) -> Pending<'static, CommitReceipt> {
-        Box::pin(async move { self.live().commit_unless_aborted().await })
+        Box::pin(async move { self.commit_unless_aborted().await })
     }
 
     /// Discards the writes, and releases the locks.
@@ -77,7 +74,7 @@ impl ManualTransaction {
     }
 
     pub(crate) fn new(transaction: Transaction) -> ManualTransaction {
-        ManualTransaction { _keep_alive: transaction.live().keep_alive(), transaction }
+        ManualTransaction { _keep_alive: transaction.keep_alive(), transaction }
     }
 }
 
@@ -91,7 +88,7 @@ impl Deref for ManualTransaction {
 
 impl Executor for ManualTransaction {
     fn call_target(this: &Self) -> Target<'_> {
-        Target::ReadWrite(this.live())
+        Target::ReadWrite(this)
     }
 }
 

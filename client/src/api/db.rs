@@ -7,7 +7,6 @@ use crate::{Database, Error, Pending, Queries, Writes};
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
-use tables::convert::Release;
 
 /// A [`Database`] that keeps its universe open. Clones share the universe, and dropping the last
 /// one closes it. Keep one while a session, a transaction or a stream is in use: they do not
@@ -69,18 +68,18 @@ impl Db {
 
     /// Creates a database in GoogleSQL with the schema of `statements`, and opens it.
     pub async fn create_database(&self, name: &str, statements: &[&str]) -> Result<Db, Error> {
-        let database = self.live().databases().create(name, statements).await?.release();
+        let database = self.databases().create(name, statements).await?;
         Ok(Db::new(database, self.home.clone()))
     }
 
     /// Returns the names of the universe's databases.
     pub async fn list_databases(&self) -> Result<Vec<String>, Error> {
-        self.live().databases().list().await
+        self.databases().list().await
     }
 
     /// Drops a database with all its tables.
     pub async fn drop_database(&self, name: &str) -> Result<(), Error> {
-        self.live().databases().drop_database(name).await
+        self.databases().drop_database(name).await
     }
 
     /// Returns the handle that makes the next commits of this universe fail.
@@ -95,13 +94,13 @@ impl Db {
 
     /// Opens another database of the same universe, without a role.
     pub async fn open_database(&self, name: &str) -> Result<Db, Error> {
-        let database = self.live().databases().open(name).await?.release();
+        let database = self.databases().open(name).await?;
         Ok(Db::new(database, self.home.clone()))
     }
 
     /// Returns a handle whose calls have only the privileges of a role.
     pub async fn with_role(&self, role: &str) -> Result<Db, Error> {
-        let database = self.live().as_role(role).await?.release();
+        let database = self.as_role(role).await?;
         Ok(Db::new(database, self.home.clone()))
     }
 }
@@ -122,7 +121,7 @@ impl fmt::Debug for Db {
 
 impl Executor for Db {
     fn call_target(this: &Self) -> Target<'_> {
-        Target::Database(this.live())
+        Target::Database(this)
     }
 }
 

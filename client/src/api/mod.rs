@@ -1,7 +1,4 @@
 //! All that a program needs: `use client::api::*`. The [front page](crate) has an example of each call.
-//!
-//! The traits of this module are not in [`prelude`](crate::prelude) or in the crate's root. There,
-//! their methods could collide with those that an existing program has added to the same types.
 
 mod builder;
 mod calls;

@@ -122,6 +122,6 @@ pub trait SessionExecutor {
 
 impl SessionExecutor for Session {
     fn call_target(this: &mut Self) -> Target<'_> {
-        Target::Session(this.begin())
+        Target::Session(this)
     }
 }

@@ -9,7 +9,7 @@ use proto::control::{ControlReply, ControlRequest};
 use proto::{Error, NodeId};
 use rpc::{CallError, Target};
 use sql::ErrorKind;
-use sql::live::Raise;
+use sql::Raise;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -2,7 +2,7 @@
 
 use proto::NodeId;
 use rpc::CallError;
-use sql::{Code, SqlError};
+use sql::{Code, Error};
 use std::fmt;
 use thiserror::Error as ThisError;
 use truetime::providers::OpenClockError;
@@ -43,7 +43,7 @@ pub enum ConnectError {
     Clock(OpenClockError),
     /// The universe's groups have no leaders, or its catalog cannot be read.
     #[error("the universe is unavailable: {0}")]
-    NotServing(SqlError),
+    NotServing(Error),
 }
 
 impl ConnectError {
@@ -84,7 +84,7 @@ impl From<ConnectError> for sql::Error {
             ConnectError::Unreachable { .. }
             | ConnectError::NoUniverse { .. }
             | ConnectError::NoTime(_) => Code::Unavailable,
-            ConnectError::NotServing(cause) => cause.kind.into(),
+            ConnectError::NotServing(cause) => cause.kind().into(),
         };
         let converted = sql::Error::new(code, error.to_string());
         let hint = match error {

@@ -36,11 +36,10 @@ use proto::universe::UniverseMap;
 use proto::{Error, NodeId};
 use rpc::security::Security;
 use rpc::{CallError, Target};
-use sql::{Database, Databases, MAIN, Options, SqlError};
+use sql::{Database, Databases, MAIN, Options};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use tables::convert::Release;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use transport::{Refresher, Remote};
@@ -121,9 +120,9 @@ impl Cluster {
         let wire = || Arc::new(wire::Grpc::new(security.clone())) as Arc<dyn Wire>;
         let cluster = Cluster::connect_over(wire, addresses, clock).await?;
         let servers = users::servers(cluster.control.map.clone(), security.clone());
-        cluster.databases().live().set_server_service(servers);
+        cluster.databases().set_server_service(servers);
         let users = users::service(cluster.control.map.clone(), security);
-        cluster.databases().live().set_user_service(users);
+        cluster.databases().set_user_service(users);
         Ok(cluster)
     }
 
@@ -171,8 +170,7 @@ impl Cluster {
         let control = Control { wire, map };
         // Use schema leases (S1), because other clients may change the schema.
         let raise = Some(control.clone().raise());
-        let databases =
-            sql::live::Databases::new(client.clone(), Options::shared(), raise).release();
+        let databases = sql::Databases::new(client.clone(), Options::shared(), raise);
         let database = open_main(&databases).await.map_err(ConnectError::NotServing)?;
         Ok(Cluster { control, client, clock, database, tasks, _host: host })
     }
@@ -186,7 +184,7 @@ impl Cluster {
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
-    pub async fn open_database(&self, name: &str) -> Result<Arc<Database>, SqlError> {
+    pub async fn open_database(&self, name: &str) -> sql::Result<Arc<Database>> {
         self.databases().open(name).await
     }
 
@@ -400,8 +398,8 @@ async fn own_clock(
 
 /// Opens `main` in a universe of other processes. Meanwhile the client learns where the keys are,
 /// because a commit that goes to their former group is aborted.
-pub(crate) async fn open_main(databases: &Arc<Databases>) -> Result<Arc<Database>, SqlError> {
-    let layout = Box::pin(databases.live().client().look_up_layout());
+pub(crate) async fn open_main(databases: &Arc<Databases>) -> sql::Result<Arc<Database>> {
+    let layout = Box::pin(databases.client().look_up_layout());
     // Without the layout, the client still learns each move from such an abort.
     futures::future::join(databases.open(MAIN), layout).await.0
 }

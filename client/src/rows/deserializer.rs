@@ -3,7 +3,6 @@
 //! Numbers, strings, arrays and JSON map to the corresponding `serde` types. Dates, times, NUMERIC
 //! and UUID become strings, which is the form that `chrono`, `bigdecimal` and `uuid` expect.
 
-use super::timestamp;
 use serde::de::value::{Error, MapDeserializer, SeqDeserializer};
 use serde::de::{Deserializer, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
@@ -33,9 +32,6 @@ impl<'de> Deserializer<'de> for Cell<'de> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if let Some((micros, _)) = self.0.micros_and_nanos() {
-            return visitor.visit_string(Value::Timestamp(micros).to_string());
-        }
         match self.0 {
             Value::Null => visitor.visit_unit(),
             Value::Bool(value) => visitor.visit_bool(*value),
@@ -55,9 +51,13 @@ impl<'de> Deserializer<'de> for Cell<'de> {
                 let document: serde_json::Value = serde_json::from_str(text).map_err(own)?;
                 document.deserialize_any(visitor).map_err(own)
             }
-            text @ (Value::Date(_) | Value::Timestamp(_) | Value::Numeric(_) | Value::Uuid(_)) => {
-                visitor.visit_string(text.to_string())
-            }
+            text @ (Value::Date(_)
+            | Value::Timestamp(_)
+            | Value::Time(_)
+            | Value::Interval(_)
+            | Value::Numeric(_)
+            | Value::Decimal(_)
+            | Value::Uuid(_)) => visitor.visit_string(text.to_string()),
         }
     }
 
@@ -78,12 +78,9 @@ impl<'de> Deserializer<'de> for Cell<'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        name: &'static str,
+        _: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        if name == timestamp::SERDE_NAME && self.0.has_nanos() {
-            return visitor.visit_newtype_struct(self.0.to_string().into_deserializer());
-        }
         visitor.visit_newtype_struct(self)
     }
 

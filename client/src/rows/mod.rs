@@ -4,31 +4,26 @@
 //! - [`FromRow`] reads a whole row, either as a struct with `#[derive(FromRow)]` or as a tuple.
 //! - [`Record::deserialize`] reads a row as any type that `serde` can deserialize.
 //! - [`ToRow`] writes a struct as a row.
-//! - [`Typed`] extends [`ResultSet`] with methods that return these types.
 
 mod deserializer;
 mod timestamp;
 mod to_row;
 mod value;
 
-use futures::future::BoxFuture;
-use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
+use bigdecimal::BigDecimal;
+use chrono::{DateTime, Utc};
 use serde::de::DeserializeOwned;
-use sql::{ErrorKind, ResultSet, SqlError, Value};
-use std::borrow::Cow;
+use sql::{Error, ErrorKind, Value};
 use std::sync::Arc;
 pub use timestamp::NanoTimestamp;
 pub use to_row::ToRow;
-pub use value::{ArrayElement, FromValue, ToValue, decimal};
+pub use value::{ArrayElement, FromValue, ToValue};
 
 /// A result row with its column names.
 #[derive(Clone, Debug)]
 pub struct Record {
     columns: Arc<[String]>,
     values: Vec<Value>,
-    /// Whether every type gets nanoseconds, because the session has asked for them.
-    shows_nanos: bool,
 }
 
 /// Gives rows the names of their columns.
@@ -37,18 +32,7 @@ pub(crate) fn records<'n>(
     rows: Vec<Vec<Value>>,
 ) -> Vec<Record> {
     let columns: Arc<[String]> = names.cloned().collect();
-    rows.into_iter()
-        .map(|values| Record { columns: columns.clone(), values, shows_nanos: false })
-        .collect()
-}
-
-/// Whether a value has a timestamp with nanoseconds, at any depth.
-fn contains_nanos(value: &Value) -> bool {
-    match value {
-        Value::Array(elements) => elements.iter().any(contains_nanos),
-        Value::Struct(fields) => value.has_nanos() || fields.values.iter().any(contains_nanos),
-        _ => false,
-    }
+    rows.into_iter().map(|values| Record { columns: columns.clone(), values }).collect()
 }
 
 /// Identifies a column in a [`Record`], by case-insensitive name or by zero-based position.
@@ -57,19 +41,19 @@ pub trait ColumnIndex: Copy {
     ///
     /// # Errors
     /// `UnknownColumn` if several columns have this name.
-    fn position(self, columns: &[String]) -> Result<Option<usize>, SqlError>;
+    fn position(self, columns: &[String]) -> Result<Option<usize>, Error>;
     /// Describes the column for error messages.
     fn describe(self) -> String;
 }
 
 impl ColumnIndex for &str {
-    fn position(self, columns: &[String]) -> Result<Option<usize>, SqlError> {
+    fn position(self, columns: &[String]) -> Result<Option<usize>, Error> {
         let has_name = |column: &String| column.eq_ignore_ascii_case(self);
         let first = columns.iter().position(has_name);
         if first != columns.iter().rposition(has_name) {
             let message = format!("two columns are named `{self}`");
             return Err(
-                SqlError::new(ErrorKind::UnknownColumn, message).with_hint("rename one with AS")
+                Error::new(ErrorKind::UnknownColumn, message).with_hint("rename one with AS")
             );
         }
         Ok(first)
@@ -81,7 +65,7 @@ impl ColumnIndex for &str {
 }
 
 impl ColumnIndex for usize {
-    fn position(self, columns: &[String]) -> Result<Option<usize>, SqlError> {
+    fn position(self, columns: &[String]) -> Result<Option<usize>, Error> {
         Ok((self < columns.len()).then_some(self))
     }
 
@@ -91,39 +75,28 @@ impl ColumnIndex for usize {
 }
 
 impl Record {
-    /// Reads the value of a column. Its successor is [`column`](crate::api::Columns::column).
+    /// Reads the value of a column.
     ///
     /// # Errors
     /// `UnknownColumn` if no column or several columns have the name. `Type` if the value is NULL or
     /// does not fit the type.
-    pub fn get<T: FromValue>(&self, column: impl ColumnIndex) -> Result<T, SqlError> {
-        self.convert(column, T::KEEPS_NANOS || self.shows_nanos)
-    }
-
-    fn convert<T: FromValue>(
-        &self,
-        column: impl ColumnIndex,
-        keeps_nanos: bool,
-    ) -> Result<T, SqlError> {
+    pub fn get<T: FromValue>(&self, column: impl ColumnIndex) -> Result<T, Error> {
         let position = column.position(&self.columns)?.ok_or_else(|| {
             let message = format!("the result has no {}", column.describe());
             let known = format!("its columns are {}", self.columns.join(", "));
-            SqlError::new(ErrorKind::UnknownColumn, message).with_hint(known)
+            Error::new(ErrorKind::UnknownColumn, message).with_hint(known)
         })?;
-        let mut value = Cow::Borrowed(&self.values[position]);
-        if !keeps_nanos && contains_nanos(&value) {
-            value.to_mut().drop_nanos();
-        }
-        T::from_value(&value).ok_or_else(|| {
+        let value = &self.values[position];
+        T::from_value(value).ok_or_else(|| {
             let column = column.describe();
             let expected = std::any::type_name::<T>();
             match value.type_of() {
-                None => SqlError::new(ErrorKind::Type, format!("{column} is NULL"))
+                None => Error::new(ErrorKind::Type, format!("{column} is NULL"))
                     .with_hint(format!("read it as Option<{expected}>")),
                 Some(found) => {
                     let message =
                         format!("{column} has a value of type {found} that is no {expected}");
-                    SqlError::new(ErrorKind::Type, message)
+                    Error::new(ErrorKind::Type, message)
                 }
             }
         })
@@ -134,18 +107,18 @@ impl Record {
     ///
     /// # Errors
     /// The same as for [`get`](Self::get) and [`FromRow`].
-    pub fn rows<T: FromRow>(&self, column: impl ColumnIndex) -> Result<Vec<T>, SqlError> {
-        let values = self.convert::<Vec<Value>>(column, true)?;
+    pub fn rows<T: FromRow>(&self, column: impl ColumnIndex) -> Result<Vec<T>, Error> {
+        let values = self.get::<Vec<Value>>(column)?;
         let mut columns: Option<Arc<[String]>> = None;
         let row = |value: Value| {
-            let (false, Value::Struct(element)) = (value.has_nanos(), value) else {
+            let Value::Struct(element) = value else {
                 let message = format!("an element of {} is no STRUCT", column.describe());
-                return Err(SqlError::new(ErrorKind::Type, message));
+                return Err(Error::new(ErrorKind::Type, message));
             };
             // All STRUCTs in an array have the same fields.
             let names = || element.fields.iter().map(|field| field.name.clone()).collect();
             let columns = columns.get_or_insert_with(names).clone();
-            T::from_row(&Record { columns, values: element.values, shows_nanos: self.shows_nanos })
+            T::from_row(&Record { columns, values: element.values })
         };
         values.into_iter().map(row).collect()
     }
@@ -161,22 +134,17 @@ impl Record {
     }
 
     /// The values, without their names.
-    pub fn into_values(mut self) -> Vec<Value> {
-        if !self.shows_nanos {
-            self.values.iter_mut().for_each(Value::drop_nanos);
-        }
+    pub fn into_values(self) -> Vec<Value> {
         self.values
     }
 
     /// Deserializes the row into a struct or map with `serde`, matching columns by name.
-    /// Timestamps are cut to microseconds, except for a [`NanoTimestamp`] outside flattened
-    /// structs and untagged enums.
     ///
     /// # Errors
     /// `Type` if a column is missing or a value does not fit.
-    pub fn deserialize<T: DeserializeOwned>(&self) -> Result<T, SqlError> {
+    pub fn deserialize<T: DeserializeOwned>(&self) -> Result<T, Error> {
         T::deserialize(deserializer::of_record(&self.columns, &self.values))
-            .map_err(|error| SqlError::new(ErrorKind::Type, error.to_string()))
+            .map_err(|error| Error::new(ErrorKind::Type, error.to_string()))
     }
 }
 
@@ -186,11 +154,11 @@ pub trait FromRow: Sized {
     ///
     /// # Errors
     /// A column is missing, or a value does not fit.
-    fn from_row(row: &Record) -> Result<Self, SqlError>;
+    fn from_row(row: &Record) -> Result<Self, Error>;
 }
 
 impl FromRow for Record {
-    fn from_row(row: &Record) -> Result<Self, SqlError> {
+    fn from_row(row: &Record) -> Result<Self, Error> {
         Ok(row.clone())
     }
 }
@@ -199,19 +167,19 @@ impl FromRow for Record {
 macro_rules! single_values {
     ($($type:ty),+) => {$(
         impl FromRow for $type {
-            fn from_row(row: &Record) -> Result<Self, SqlError> {
+            fn from_row(row: &Record) -> Result<Self, Error> {
                 row.get(0)
             }
         }
     )+};
 }
 
-single_values!(bool, i32, i64, f64, String, NanoTimestamp);
+single_values!(bool, i32, i64, f64, String, NanoTimestamp, DateTime<Utc>, BigDecimal);
 
 macro_rules! tuples {
     ($($name:ident $index:tt),+) => {
         impl<$($name: FromValue),+> FromRow for ($($name,)+) {
-            fn from_row(row: &Record) -> Result<Self, SqlError> {
+            fn from_row(row: &Record) -> Result<Self, Error> {
                 Ok(($(row.get::<$name>($index)?,)+))
             }
         }
@@ -226,43 +194,3 @@ tuples!(A 0, B 1, C 2, D 3, E 4);
 tuples!(A 0, B 1, C 2, D 3, E 4, F 5);
 tuples!(A 0, B 1, C 2, D 3, E 4, F 5, G 6);
 tuples!(A 0, B 1, C 2, D 3, E 4, F 5, G 6, H 7);
-
-/// Reads the rows of a [`ResultSet`] as Rust types. Its successors are
-/// [`Queries`](crate::Queries) and [`Streams`](crate::api::Streams).
-pub trait Typed {
-    /// Streams the rows as they arrive, using bounded memory. Dropping the stream stops the query.
-    fn stream<T: FromRow + Send + 'static>(self) -> BoxStream<'static, Result<T, SqlError>>;
-
-    /// Returns all rows.
-    fn all<T: FromRow + Send + 'static>(self) -> BoxFuture<'static, Result<Vec<T>, SqlError>>;
-
-    /// Returns the first row, if there is one.
-    fn first<T: FromRow + Send + 'static>(self) -> BoxFuture<'static, Result<Option<T>, SqlError>>;
-}
-
-impl Typed for ResultSet {
-    fn stream<T: FromRow + Send + 'static>(mut self) -> BoxStream<'static, Result<T, SqlError>> {
-        let shows_nanos = self.show_nanos();
-        let columns: Arc<[String]> =
-            self.columns.iter().map(|column| column.name.clone()).collect();
-        let batches = stream::try_unfold(self, |mut rows| async move {
-            Ok::<_, SqlError>(rows.next_batch().await?.map(|batch| (batch, rows)))
-        });
-        let typed = batches.map_ok(move |batch| {
-            let columns = columns.clone();
-            let rows = batch.into_iter().map(move |values| {
-                T::from_row(&Record { columns: columns.clone(), values, shows_nanos })
-            });
-            stream::iter(rows)
-        });
-        typed.try_flatten().boxed()
-    }
-
-    fn all<T: FromRow + Send + 'static>(self) -> BoxFuture<'static, Result<Vec<T>, SqlError>> {
-        Box::pin(self.stream().try_collect())
-    }
-
-    fn first<T: FromRow + Send + 'static>(self) -> BoxFuture<'static, Result<Option<T>, SqlError>> {
-        Box::pin(async move { self.stream().try_next().await })
-    }
-}

@@ -2,14 +2,13 @@
 
 use super::{ArrayElement, FromValue, ToValue};
 use crate::{Timestamp, TimestampBound};
-use chrono::{DateTime, ParseError, SecondsFormat, TimeDelta, Utc};
+use chrono::{DateTime, ParseError, SecondsFormat, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sql::Value;
 use std::fmt;
 use std::str::FromStr;
 
-/// A `TIMESTAMP` that keeps its nanoseconds when it is read or written. Use it for keys: a
-/// `DateTime<Utc>` is cut to microseconds, and may then name another row.
+/// A `TIMESTAMP` that also converts to the time of a snapshot.
 ///
 /// It converts to and from `DateTime<Utc>` without loss. Its text, also for `serde`, is RFC 3339.
 ///
@@ -71,22 +70,14 @@ impl From<NanoTimestamp> for Value {
 }
 
 impl FromValue for NanoTimestamp {
-    const KEEPS_NANOS: bool = true;
-
     fn from_value(value: &Value) -> Option<Self> {
-        let (micros, nanos) = value.micros_and_nanos()?;
-        let time = DateTime::from_timestamp_micros(micros)?;
-        time.checked_add_signed(TimeDelta::nanoseconds(nanos.into())).map(NanoTimestamp)
+        DateTime::from_value(value).map(NanoTimestamp)
     }
 }
 
 impl ToValue for NanoTimestamp {
     fn to_value(self) -> Value {
-        let nanos = (self.0.timestamp_subsec_nanos() % 1_000) as u16;
-        match self.0.to_value() {
-            Value::Timestamp(micros) => Value::timestamp_with_nanos(micros, nanos),
-            out_of_range => out_of_range,
-        }
+        self.0.to_value()
     }
 }
 
@@ -106,21 +97,14 @@ impl FromStr for NanoTimestamp {
     }
 }
 
-/// The name under which `serde` asks a row for this type.
-pub(super) const SERDE_NAME: &str = "NanoTimestamp";
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename = "NanoTimestamp")]
-struct Text(String);
-
 impl Serialize for NanoTimestamp {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Text(self.to_string()).serialize(serializer)
+        serializer.collect_str(self)
     }
 }
 
 impl<'de> Deserialize<'de> for NanoTimestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Text::deserialize(deserializer)?.0.parse().map_err(de::Error::custom)
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
     }
 }

@@ -2,10 +2,11 @@
 
 use bigdecimal::BigDecimal;
 use bigdecimal::num_bigint::BigInt;
-use chrono::{DateTime, Datelike, Days, NaiveDate, Utc};
+use chrono::{DateTime, Datelike, Days, NaiveDate, TimeDelta, Utc};
 use sql::json::{Json, Numbers};
-use sql::numeric::{self, Digits};
 use sql::{Struct, Value};
+use tables::Timestamp;
+use tables::postgres::Decimal;
 use uuid::Uuid;
 
 /// The number of digits after the decimal point in a NUMERIC.
@@ -18,21 +19,18 @@ const SCALE: i64 = 9;
 /// | `BOOL` | `bool` |
 /// | `INT64` | `i64`, and any smaller or unsigned integer type that can hold the value |
 /// | `FLOAT64`, `FLOAT32` | `f64`, `f32` (`FLOAT32` only) |
-/// | `STRING` | `String` |
+/// | `STRING`, `INTERVAL`, `TIME` | `String` |
 /// | `BYTES` | `Vec<u8>` |
 /// | `DATE` | `chrono::NaiveDate` |
-/// | `TIMESTAMP` | [`NanoTimestamp`](crate::NanoTimestamp); `chrono::DateTime<Utc>`, cut to microseconds |
+/// | `TIMESTAMP` | `chrono::DateTime<Utc>`, [`NanoTimestamp`](crate::NanoTimestamp) |
 /// | `NUMERIC` | `bigdecimal::BigDecimal` |
+/// | PostgreSQL's `numeric` | `bigdecimal::BigDecimal`, `String` |
 /// | `JSON` | `serde_json::Value` |
 /// | `UUID` | `uuid::Uuid` |
 /// | `ARRAY<T>` | `Vec<T>`; for `ARRAY<STRUCT>` see [`Record::rows`](crate::Record::rows) |
 /// | `STRING`, `INT64`, any | an enum or a newtype with `#[derive(SqlValue)]` |
 /// | any, with NULL | `Option<T>`, [`Value`] |
 pub trait FromValue: Sized {
-    /// Whether a row gives this type the nanoseconds of its timestamps. Set it if the type reads
-    /// a [`NanoTimestamp`](crate::NanoTimestamp); `#[derive(SqlValue)]` does so.
-    const KEEPS_NANOS: bool = false;
-
     /// Converts a value, or returns `None` if it does not fit the type.
     fn from_value(value: &Value) -> Option<Self>;
 }
@@ -79,14 +77,30 @@ values! {
     u32: Value::Int64(value) => (*value).try_into().ok(), own => Value::Int64(own.into());
     u16: Value::Int64(value) => (*value).try_into().ok(), own => Value::Int64(own.into());
     f32: Value::Float32(value) => Some(*value), own => Value::Float32(own);
-    String: Value::String(value) => Some(value.clone()), own => Value::String(own);
     NaiveDate: Value::Date(days) => date(*days), own => within_years(own, Value::Date(days(own)));
-    DateTime<Utc>: time @ (Value::Timestamp(_) | Value::Struct(_))
-        => DateTime::from_timestamp_micros(time.micros_and_nanos()?.0),
-        own => within_years(own.date_naive(), Value::Timestamp(own.timestamp_micros()));
+    DateTime<Utc>: Value::Timestamp(at) => time(*at),
+        own => within_years(own.date_naive(), Timestamp::from_utc(own.naive_utc()).into());
     Uuid: Value::Uuid(bytes) => Some(Uuid::from_bytes(*bytes)), own => Value::Uuid(own.into_bytes());
     serde_json::Value: Value::Json(text) => serde_json::from_str(text).ok(),
         own => document(own.to_string());
+}
+
+impl ArrayElement for String {}
+
+impl FromValue for String {
+    fn from_value(value: &Value) -> Option<Self> {
+        match value {
+            Value::String(text) => Some(text.clone()),
+            Value::Interval(_) | Value::Time(_) | Value::Decimal(_) => Some(value.to_string()),
+            _ => None,
+        }
+    }
+}
+
+impl ToValue for String {
+    fn to_value(self) -> Value {
+        Value::String(self)
+    }
 }
 
 impl ArrayElement for f64 {}
@@ -141,16 +155,18 @@ impl FromValue for BigDecimal {
     fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Numeric(units) => Some(BigDecimal::new(BigInt::from(*units), SCALE)),
+            Value::Decimal(number) => number.to_string().parse().ok(),
             _ => None,
         }
     }
 }
 
-/// Rounds as `CAST` does. A number that is too large becomes a STRING, so that writing it fails.
+/// Keeps all digits. A number that no column can hold becomes a STRING, so that writing it fails.
 impl ToValue for BigDecimal {
     fn to_value(self) -> Value {
-        let text = self.normalized().to_scientific_notation();
-        numeric::parse(&text, Digits::Rounded).map_or(Value::String(text), Value::Numeric)
+        let (units, scale) = self.into_bigint_and_exponent();
+        let text = format!("{units}e{}", -i128::from(scale));
+        Decimal::parse(&text).map_or(Value::String(text), Value::from)
     }
 }
 
@@ -196,8 +212,6 @@ impl ArrayElement for Value {}
 impl<T: ArrayElement> ArrayElement for Option<T> {}
 
 impl<T: FromValue + ArrayElement> FromValue for Vec<T> {
-    const KEEPS_NANOS: bool = T::KEEPS_NANOS;
-
     fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Array(elements) => elements.iter().map(T::from_value).collect(),
@@ -228,8 +242,6 @@ where
 }
 
 impl<T: FromValue> FromValue for Option<T> {
-    const KEEPS_NANOS: bool = T::KEEPS_NANOS;
-
     fn from_value(value: &Value) -> Option<Self> {
         if value.is_null() { Some(None) } else { T::from_value(value).map(Some) }
     }
@@ -275,14 +287,6 @@ impl ToValue for Value {
     }
 }
 
-/// Parses a decimal number such as `"12.50"` into a NUMERIC parameter.
-///
-/// # Errors
-/// `Type` if the string is not a number, or has too many digits.
-pub fn decimal(text: &str) -> Result<Value, sql::SqlError> {
-    Value::parse(text, &sql::Type::Numeric)
-}
-
 /// Normalises a JSON document. If JSON columns do not allow the document, for example because it is
 /// nested too deeply, returns a STRING instead. A write to a JSON column then fails, whereas a
 /// `Value::Json` would be stored unchecked.
@@ -296,6 +300,11 @@ fn document(text: String) -> Value {
 /// SQL has the years 1 to 9999. Any other day becomes its text, so that writing it fails.
 fn within_years(day: NaiveDate, value: Value) -> Value {
     if (1..=9999).contains(&day.year()) { value } else { Value::String(day.to_string()) }
+}
+
+fn time(at: Timestamp) -> Option<DateTime<Utc>> {
+    DateTime::from_timestamp_micros(at.micros)?
+        .checked_add_signed(TimeDelta::nanoseconds(at.nanos.into()))
 }
 
 fn date(days: i32) -> Option<NaiveDate> {
@@ -337,13 +346,15 @@ mod tests {
             let text = format!("{year:04}-{month:02}-{day:02}");
             both_ways(date, Value::parse(&text, &sql::Type::Date).expect("a date"));
         }
-        let at = DateTime::from_timestamp_micros(-1).expect("a time");
-        both_ways(at, Value::Timestamp(-1));
+        let at = DateTime::from_timestamp_nanos(-1);
+        both_ways(at, Value::timestamp_with_nanos(-1, 999));
         both_ways(serde_json::json!({"a": [1, null]}), Value::Json("{\"a\":[1,null]}".into()));
         both_ways(Uuid::from_bytes([7; 16]), Value::Uuid([7; 16]));
-        let number = decimal("-12.50").expect("a number");
-        let text = BigDecimal::from_value(&number).expect("a number").normalized().to_string();
-        assert_eq!(text, "-12.5");
+        for text in ["-12.50", "0.000", "0.0000000004", "1200"] {
+            let number: BigDecimal = text.parse().expect(text);
+            assert_eq!(number.clone().to_value().to_string(), text);
+            both_ways(number, Value::parse(text, &sql::Type::Decimal).expect(text));
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! bound cannot be a leader or answer requests. No acknowledged write is lost, and service resumes
 //! without operator action.
 
-use client::{ClockChange, GroupStatus, SqlError, Universe, Value, Whose};
+use client::{ClockChange, GroupStatus, Universe, Value, Whose};
 use proto::request::{Body, ReplyBody};
 use proto::{Error, GroupId, NodeId};
 use std::collections::BTreeSet;
@@ -23,11 +23,11 @@ async fn open(path: &Path) -> Universe {
     universe
 }
 
-async fn run(universe: &Universe, sql: &str) -> Result<Vec<Vec<Value>>, SqlError> {
+async fn run(universe: &Universe, sql: &str) -> Result<Vec<Vec<Value>>, sql::Error> {
     universe.database().session().execute(sql).await?.collect().await
 }
 
-async fn write(universe: &Universe, id: i64) -> Result<(), SqlError> {
+async fn write(universe: &Universe, id: i64) -> Result<(), sql::Error> {
     run(universe, &format!("INSERT INTO written (id) VALUES ({id})")).await.map(|_| ())
 }
 
@@ -144,11 +144,11 @@ async fn keep_writing(
                 Ok(()) => {
                     told.acknowledged.insert(id);
                 }
-                Err(error) if error.kind == sql::ErrorKind::OutcomeUnknown => {
+                Err(error) if error.kind() == sql::ErrorKind::OutcomeUnknown => {
                     told.unknown.insert(id);
                 }
                 Err(error) => {
-                    assert!(error.message.contains("clock unavailable"), "{error}");
+                    assert!(error.message().contains("clock unavailable"), "{error}");
                     told.refused += 1;
                 }
             }
@@ -183,8 +183,8 @@ async fn without_clock_bounds_statements_are_refused_and_nothing_is_lost() {
     let refused = run(&universe, "SELECT COUNT(*) AS n FROM written").await.expect_err("no bound");
     // The message says how many nodes have no bound. The test does not check that number, because
     // it is less than three if the timeout expired during a request.
-    assert!(refused.message.contains("of 3 nodes have no clock bound"), "{refused}");
-    assert!(refused.message.contains("clock unavailable"), "{refused}");
+    assert!(refused.message().contains("of 3 nodes have no clock bound"), "{refused}");
+    assert!(refused.message().contains("clock unavailable"), "{refused}");
 
     // The clients lose their bound too, so every statement fails immediately.
     set(&universe, Whose::Client, &ClockChange::drift(2_000));
@@ -192,9 +192,9 @@ async fn without_clock_bounds_statements_are_refused_and_nothing_is_lost() {
     let began = Instant::now();
     for sql in ["SELECT COUNT(*) AS n FROM written", "INSERT INTO written (id) VALUES (-1)"] {
         let refused = run(&universe, sql).await.expect_err(sql);
-        assert_eq!(refused.kind, sql::ErrorKind::Unavailable, "{refused}");
+        assert_eq!(refused.kind(), sql::ErrorKind::Unavailable, "{refused}");
         assert!(
-            refused.message.contains("clock unavailable: simulated clock is broken"),
+            refused.message().contains("clock unavailable: simulated clock is broken"),
             "{refused}"
         );
     }

@@ -59,7 +59,7 @@ async fn database(received: Arc<AtomicUsize>) -> Arc<Database> {
     let (network, clock) = (Counting { inner, received }, TokioClock::new(clock));
     let client = Client::over(Arc::new(network), Arc::new(clock), placement, config);
     let database = Database::open(client).await.expect("it opens");
-    database.live().fix_samples(); // a sampler would receive rows too
+    database.fix_samples(); // a sampler would receive rows too
     database
 }
 

@@ -1,8 +1,8 @@
 //! Tests `REPEATABLE READ` (X29) and lost locks (X30) with two sessions that take turns.
 
+use client::api::SessionCalls;
 use client::{
-    Database, ErrorKind, Mutation, MutationKind, Queries, Scripts, Session, SqlError, Typed,
-    Universe,
+    Database, Error, ErrorKind, Mutation, MutationKind, Queries, Scripts, Session, Universe,
 };
 use std::cell::Cell;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ const SUM: &str = "SELECT SUM(n) FROM t@{FORCE_INDEX=_BASE_TABLE}";
 const ADD: &str = "UPDATE t SET n = n + 1 WHERE id = 1";
 const DELETE: &str = "DELETE FROM t WHERE id = 1";
 
-fn with_rows<Fut: Future<Output = Result<(), SqlError>>>(test: impl FnOnce(Arc<Database>) -> Fut) {
+fn with_rows<Fut: Future<Output = Result<(), Error>>>(test: impl FnOnce(Arc<Database>) -> Fut) {
     let run = Universe::simulated(1).run(|universe| async move {
         let db = universe.database();
         db.run_script(SCHEMA).await?;
@@ -29,19 +29,19 @@ fn with_rows<Fut: Future<Output = Result<(), SqlError>>>(test: impl FnOnce(Arc<D
     run.unwrap().value.unwrap();
 }
 
-async fn number(session: &mut Session, sql: &str) -> Result<i64, SqlError> {
-    Ok(session.execute(sql).await?.all::<(i64,)>().await?[0].0)
+async fn number(session: &mut Session, sql: &str) -> Result<i64, Error> {
+    session.query_scalar(sql).await
 }
 
 /// A transaction that has taken its snapshot.
-async fn begun(db: &Arc<Database>) -> Result<Session, SqlError> {
+async fn begun(db: &Arc<Database>) -> Result<Session, Error> {
     let mut session = db.session();
     session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
     assert_eq!(number(&mut session, SUM).await?, 60);
     Ok(session)
 }
 
-async fn locks(db: &Arc<Database>) -> Result<i64, SqlError> {
+async fn locks(db: &Arc<Database>) -> Result<i64, Error> {
     number(&mut db.session(), "SELECT COUNT(*) FROM spanner_sys.locks").await
 }
 
@@ -99,7 +99,7 @@ fn a_statement_fails_if_another_transaction_has_changed_what_it_relies_on() {
             let mut open = begun(&db).await?;
             db.run_script(other).await?;
             let done = async { open.execute(own).await?.collect().await };
-            assert_eq!(done.await.err().map(|error| error.kind), Some(kind), "{other}; {own}");
+            assert_eq!(done.await.err().map(|error| error.kind()), Some(kind), "{other}; {own}");
             Ok(())
         });
     }
@@ -157,7 +157,7 @@ const NUMBERS: &str = "
 const NEXT: &str = "SELECT n FROM counter WHERE id = 0";
 const ISSUE: &str = "INSERT INTO issued (n) VALUES (0)";
 
-async fn reading_next(db: &Arc<Database>) -> Result<Session, SqlError> {
+async fn reading_next(db: &Arc<Database>) -> Result<Session, Error> {
     let mut session = db.session();
     session.execute("BEGIN").await?;
     assert_eq!(number(&mut session, NEXT).await?, 0);
@@ -165,7 +165,7 @@ async fn reading_next(db: &Arc<Database>) -> Result<Session, SqlError> {
 }
 
 /// Commits the first number, and so takes the locks of younger readers in group 1 only.
-async fn issue(mut older: Session) -> Result<(), SqlError> {
+async fn issue(mut older: Session) -> Result<(), Error> {
     for statement in [ISSUE, "UPDATE counter SET n = 1 WHERE id = 0", "COMMIT"] {
         older.execute(statement).await?;
     }
@@ -188,7 +188,7 @@ fn a_statement_that_fails_after_a_lost_lock_aborts_its_transaction() {
             younger.execute("SAVEPOINT a").await?;
             issue(older).await?;
             let done = async { younger.execute(statement).await?.collect().await };
-            assert_eq!(done.await.unwrap_err().kind, ErrorKind::Aborted, "{statement}");
+            assert_eq!(done.await.unwrap_err().kind(), ErrorKind::Aborted, "{statement}");
             assert!(younger.execute("ROLLBACK TO a").await.is_err() && younger.is_failed());
             Ok(())
         });
@@ -204,7 +204,7 @@ fn a_mutation_that_fails_after_a_lost_lock_reports_an_abort() {
         let (next,): (i64,) = younger.query_one(NEXT).await?;
         issue(older).await?;
         let insertion = Mutation::new(MutationKind::Insert, "issued", &["n"], vec![next.into()]);
-        assert_eq!(younger.buffer(insertion).await.unwrap_err().kind, ErrorKind::Aborted);
+        assert_eq!(younger.buffer(insertion).await.unwrap_err().kind(), ErrorKind::Aborted);
         Ok(())
     });
 }
@@ -220,9 +220,9 @@ fn a_closure_that_fails_after_a_lost_lock_runs_again() {
                 issue(older).await?;
             }
             let (count,): (i64,) = txn.query_one("SELECT COUNT(*) FROM issued").await?;
-            Err::<(), _>(SqlError::new(ErrorKind::Limit, format!("{next} and {count}")))
+            Err::<(), _>(Error::new(ErrorKind::Limit, format!("{next} and {count}")))
         });
-        assert_eq!(run.await.unwrap_err().message, "1 and 1");
+        assert_eq!(run.await.unwrap_err().message(), "1 and 1");
         Ok(())
     });
 }

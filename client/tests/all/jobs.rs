@@ -1,7 +1,7 @@
 //! Jobs that wait for a lock on a stored row. A job can continue in the background after its
 //! statement has returned, and a job can be cancelled.
 
-use client::{Database, JobProgress, Session, SqlError, Universe, Value};
+use client::{Database, Error, JobProgress, Session, Universe, Value};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -40,7 +40,7 @@ async fn locked(database: &Arc<Database>) -> Session {
     holder
 }
 
-type Creating = tokio::task::JoinHandle<Result<(), SqlError>>;
+type Creating = tokio::task::JoinHandle<Result<(), Error>>;
 
 /// Creates an index in a spawned task. Returns the task, the most recently reported progress, and a
 /// flag. Setting the flag makes the statement return while its job continues in the background.
@@ -104,7 +104,7 @@ async fn a_statement_ends_when_its_work_is_cancelled() {
     // The statement must fail now, although the job's worker still waits for the lock and has not
     // noticed the cancellation.
     let error = creating.await.expect("no panic").expect_err("it was cancelled");
-    assert_eq!(error.message, "job fill_2 was cancelled: index `ByV` is dropped again");
+    assert_eq!(error.message(), "job fill_2 was cancelled: index `ByV` is dropped again");
     run(&mut holder, "ROLLBACK").await;
     until(&mut s, "SHOW INDEXES", str::is_empty).await;
     let jobs = run(&mut s, "SHOW JOBS").await;
@@ -180,8 +180,8 @@ async fn a_column_is_not_dropped_and_indexed() {
             one.execute("ALTER TABLE t DROP COLUMN v"),
             two.execute("CREATE INDEX ByV ON t (v)"),
         );
-        let answers =
-            [dropped.map(drop), indexed.map(drop)].map(|done| done.map_err(|e| e.message));
+        let answers = [dropped.map(drop), indexed.map(drop)]
+            .map(|done| done.map_err(|e| e.message().to_owned()));
         match &answers {
             [Ok(()), Err(why)] => {
                 assert_eq!(why, "column `v` of index `ByV` does not exist", "round {round}");

@@ -11,7 +11,7 @@ type Outcome = Result<(), Box<dyn std::error::Error>>;
 async fn truncate_deletes_no_rows_and_spares_other_transactions() -> Outcome {
     let folder = tempfile::tempdir()?;
     let universe = Universe::open(folder.path()).await?;
-    let databases = universe.databases().live();
+    let databases = universe.databases();
     let shop = databases.create_postgres("shop").await?;
     let [mut admin, mut reader, mut other] = [(); 3].map(|()| shop.session());
     admin.execute("CREATE TABLE big (id int PRIMARY KEY, code int UNIQUE)").await?;
@@ -64,7 +64,7 @@ async fn a_change_shares_the_other_tables_and_equals_a_whole_load() -> Outcome {
         (0..20).map(|n| format!("CREATE TABLE t{n} (a INT64, b INT64) PRIMARY KEY (a)")),
     );
     let tables = Vec::from_iter(tables.iter().map(String::as_str));
-    let shop = universe.databases().live().create("shop", &tables).await?;
+    let shop = universe.databases().create("shop", &tables).await?;
     let mut session = shop.session();
     session
         .execute("CREATE SEQUENCE first OPTIONS (sequence_kind = 'bit_reversed_positive')")
@@ -83,7 +83,7 @@ async fn a_change_shares_the_other_tables_and_equals_a_whole_load() -> Outcome {
         let snapshot = shop.client().snapshot(TimestampBound::Strong)?;
         let whole = tables::catalog::store::load(&snapshot, shop.prefix()).await?;
         let advanced = shop.catalog().await;
-        assert_eq!(format!("{advanced:?}"), format!("{:?}", whole.last().live()), "{statement}");
+        assert_eq!(format!("{advanced:?}"), format!("{:?}", whole.last()), "{statement}");
         assert!(Arc::ptr_eq(advanced.table("t19")?, &unchanged), "{statement}");
     }
     Ok(())
@@ -95,7 +95,7 @@ async fn a_stored_marker_leads_to_its_clear() -> Outcome {
     let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/levels/7/retired.tar.gz");
     assert!(Command::new("tar").args(["xzf", packed, "-C"]).arg(folder.path()).status()?.success());
     let universe = Universe::open(folder.path().join("retired")).await?;
-    let databases = universe.databases().live();
+    let databases = universe.databases();
     let shop = databases.open("shop").await?;
     shop.client().set_retention(Duration::from_secs(60)).await?;
     databases.stored().clear_retired().await?;

@@ -3,7 +3,7 @@
 //! Old versions are kept for an hour, so the clock is set back. The test uses the Rust API, because
 //! `--clock` accepts offsets of at most a day.
 
-use client::{ClockSpec, Session, SqlError, Universe};
+use client::{ClockSpec, Error, Session, Universe};
 use std::path::Path;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -27,12 +27,12 @@ async fn open(into: &Path) -> Universe {
 }
 
 /// Runs a statement and returns the result values, separated by commas.
-async fn run(session: &mut Session, sql: &str) -> Result<String, SqlError> {
+async fn run(session: &mut Session, sql: &str) -> Result<String, Error> {
     let rows = session.execute(sql).await?.collect().await?;
     Ok(rows.iter().flatten().map(ToString::to_string).collect::<Vec<String>>().join(","))
 }
 
-async fn read_at(session: &mut Session, at_us: u64, query: &str) -> Result<String, SqlError> {
+async fn read_at(session: &mut Session, at_us: u64, query: &str) -> Result<String, Error> {
     let at = sql::timestamp_text(Timestamp::from_micros(at_us));
     run(session, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {at}'")).await?;
     run(session, query).await
@@ -69,7 +69,7 @@ async fn a_folder_of_level_1_is_read_at_old_timestamps() {
     }
     assert_eq!(read_at(&mut s, without, singers).await.expect("the table exists"), "");
     let refused = read_at(&mut s, WRITTEN_US, singers).await.expect_err("there was no table yet");
-    assert!(refused.message.contains("`singers` does not exist"), "{refused}");
+    assert!(refused.message().contains("`singers` does not exist"), "{refused}");
     drop(s);
     universe.close();
 }

@@ -1,6 +1,7 @@
 //! Tests which statements of two transactions wait for each other (X17, X19).
 
-use client::{Database, Scripts, SqlError, Typed, Universe};
+use client::api::Queries;
+use client::{Database, Error, Scripts, Universe};
 use futures::future::Either;
 use std::sync::Arc;
 
@@ -22,16 +23,16 @@ const NEW_VOTE: &str = "INSERT INTO votes (v, post) VALUES (1, 1)";
 const DELETE: &str = "DELETE FROM posts WHERE id = 1";
 
 /// Whether `second` cannot commit while an older transaction that has run `first` is open.
-async fn waits(db: &Arc<Database>, first: &str, second: &str) -> Result<bool, SqlError> {
+async fn waits(db: &Arc<Database>, first: &str, second: &str) -> Result<bool, Error> {
     let mut older = db.session();
     older.execute("BEGIN").await?;
-    older.execute(first).await?.try_collect().await?;
+    older.execute(first).await?.collect().await?;
     let mut younger = db.session();
     let change = std::pin::pin!(younger.execute(second));
     let blocked = std::pin::pin!(async {
         let waiting = "SELECT 1 FROM spanner_sys.locks WHERE blocked_by IS NOT NULL";
-        while db.session().execute(waiting).await?.all::<(i64,)>().await?.is_empty() {}
-        Ok::<(), SqlError>(())
+        while db.query_all::<(i64,)>(waiting).await?.is_empty() {}
+        Ok::<(), Error>(())
     });
     match futures::future::select(change, blocked).await {
         Either::Left((done, _)) => done.map(|_| false),
@@ -98,11 +99,11 @@ fn the_list_of_locks_names_their_columns() {
         db.run_script(SCHEMA).await?;
         let mut open = db.session();
         open.execute("BEGIN").await?;
-        open.execute("SELECT title FROM posts WHERE id = 2").await?.try_collect().await?;
+        open.execute("SELECT title FROM posts WHERE id = 2").await?.collect().await?;
         open.execute("UPDATE notes SET body = 'y' WHERE id = 1 AND n = 1").await?;
         let locks = "SELECT row_range_start_key || ' ' || lock_mode || ' ' || locked_columns
                      FROM spanner_sys.locks ORDER BY 1";
-        db.session().execute(locks).await?.all::<(String,)>().await
+        db.query_all::<(String,)>(locks).await
     });
     let locks: Vec<String> = run.unwrap().value.unwrap().into_iter().map(|(lock,)| lock).collect();
     assert_eq!(locks, ["notes(1,1) exclusive body", "posts(2) shared _exists, title"]);

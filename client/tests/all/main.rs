@@ -13,7 +13,6 @@ mod levels;
 mod locks;
 mod manual;
 mod moves;
-mod released;
 mod restores;
 mod schema;
 mod simulated;

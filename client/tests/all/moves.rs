@@ -1,6 +1,6 @@
 //! Directories move between groups while clients read and write them (S3).
 
-use client::{Database, Session, SqlError, TimestampBound, Universe, Value, params};
+use client::{Database, Error, Session, TimestampBound, Universe, Value, params};
 use proto::{GroupId, KeyRange};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -44,7 +44,7 @@ async fn refusal(session: &mut Session, sql: &str) -> String {
 }
 
 /// Moves a seat from one flight to another, which may belong to another airline.
-async fn rebook(db: &Database, turn: i64) -> Result<(), SqlError> {
+async fn rebook(db: &Database, turn: i64) -> Result<(), Error> {
     let from = turn % FLIGHTS + 1;
     let to = (turn * 7 + 3) % FLIGHTS + 1;
     let airline = if turn % 5 == 0 { "AA" } else { "UA" };
@@ -238,7 +238,7 @@ async fn the_retention_decides_how_far_back_can_be_read() {
         past.query(count, &params(&[])).await?.collect().await
     };
     let refused = read().await.expect_err("a second is kept");
-    assert_eq!(refused.kind, client::ErrorKind::SnapshotTooOld, "{refused}");
+    assert_eq!(refused.kind(), client::ErrorKind::SnapshotTooOld, "{refused}");
     run(&mut s, "ALTER DATABASE SET OPTIONS (version_retention_period = '2d')").await;
     drop(s);
     universe.close();

@@ -9,7 +9,7 @@ type Outcome = Result<(), Box<dyn std::error::Error>>;
 async fn a_pin_is_listed_until_it_is_dropped() -> Outcome {
     let folder = tempfile::tempdir()?;
     let universe = Universe::open(folder.path()).await?;
-    let database = universe.database().live().clone();
+    let database = universe.database().clone();
     let (client, mut session) = (database.client(), database.session());
     let id = client.pin(client.now()?.earliest(), Duration::from_secs(600)).await?.id;
     let listed = session.execute("SHOW BACKUP PINS").await?.collect().await?;
@@ -28,14 +28,11 @@ async fn a_restore_fails_until_a_taken_name_is_free() -> Outcome {
         Universe::open(folder.path().join("old")).await?,
         Universe::open(folder.path().join("new")).await?,
     );
-    let shop = old
-        .databases()
-        .live()
-        .create("shop", &["CREATE TABLE t (a INT64) PRIMARY KEY (a)"])
-        .await?;
+    let shop =
+        old.databases().create("shop", &["CREATE TABLE t (a INT64) PRIMARY KEY (a)"]).await?;
     let rows =
         &shop.client().snapshot(TimestampBound::Strong)?.scan_all(&shop.prefix().range()).await?;
-    let (databases, at) = (new.databases().live(), shop.client().now()?.latest());
+    let (databases, at) = (new.databases(), shop.client().now()?.latest());
     let load = databases.client().run(|txn| async move {
         rows.iter().for_each(|row| txn.put(row.key.clone(), row.value.clone()));
         Ok::<_, proto::Error>(())

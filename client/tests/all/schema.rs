@@ -28,7 +28,7 @@ async fn all(session: &mut Session, script: &str) {
 
 async fn refusal(session: &mut Session, sql: &str) -> (ErrorKind, String) {
     let error = session.execute(sql).await.err().unwrap_or_else(|| panic!("{sql} was done"));
-    (error.kind, error.message)
+    (error.kind(), error.message().to_owned())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -131,19 +131,18 @@ fn other_processes_use_an_index_as_soon_as_it_is_filled() {
         let (_, others) =
             futures::try_join!(session.execute("CREATE INDEX by_n ON t (n)"), connect)?;
         for other in &others {
-            let table = other.begin_transaction(None).await?.live().table("t").await?;
+            let table = other.begin_transaction(None).await?.table("t").await?;
             assert!(!table.indexes()[0].is_public(), "the catalog is outdated");
         }
         others[0].session().execute(QUERY).await?;
         others[1].begin_transaction(None).await?.run_statement(QUERY, &client::params! {}).await?;
-        others[2].begin_transaction(None).await?.live().source("t", Some("by_n")).await?;
+        others[2].begin_transaction(None).await?.source("t", Some("by_n")).await?;
         others[3]
             .begin_read_only(client::TimestampBound::Strong)
             .await?
-            .live()
             .source("t", Some("by_n"))
             .await?;
-        Ok::<(), client::SqlError>(())
+        Ok::<(), client::Error>(())
     });
     run.unwrap().value.unwrap();
 }

@@ -5,9 +5,10 @@
 mod simulate_my_app;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use client::api::Queries;
 use client::{
-    Anomaly, ClockSpecs, Database, ErrorKind, FaultRates, Faults, SimulatedRun, SimulatedUniverse,
-    SimulationError, SqlError, Typed, Universe, params,
+    Anomaly, ClockSpecs, Database, Error, ErrorKind, FaultRates, Faults, SimulatedRun,
+    SimulatedUniverse, SimulationError, Universe, params,
 };
 use std::cell::Cell;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ const SCHEMA: &str = "CREATE TABLE accounts (
   id INT64, owner STRING(9), units INT64, changed TIMESTAMP,
 ) PRIMARY KEY (id)";
 
-async fn open(db: &Arc<Database>) -> Result<(), SqlError> {
+async fn open(db: &Arc<Database>) -> Result<(), Error> {
     let mut session = db.session();
     session.execute(SCHEMA).await?;
     session.execute("CREATE INDEX owners ON accounts (owner)").await?;
@@ -31,7 +32,7 @@ async fn open(db: &Arc<Database>) -> Result<(), SqlError> {
     Ok(())
 }
 
-async fn transfer(db: &Database, from: i64, to: i64) -> Result<(), SqlError> {
+async fn transfer(db: &Database, from: i64, to: i64) -> Result<(), Error> {
     let moved = db.run(|txn| async move {
         let change = "UPDATE accounts SET units = units + @by, changed = CURRENT_TIMESTAMP()
                       WHERE id = @id";
@@ -42,14 +43,14 @@ async fn transfer(db: &Database, from: i64, to: i64) -> Result<(), SqlError> {
 }
 
 /// Returns each owner's total units.
-async fn sums(db: &Arc<Database>) -> Result<Vec<(String, i64)>, SqlError> {
+async fn sums(db: &Arc<Database>) -> Result<Vec<(String, i64)>, Error> {
     let sums = "SELECT a.owner, SUM(b.units) FROM accounts a JOIN accounts b USING (id)
                 GROUP BY a.owner ORDER BY a.owner";
-    db.session().execute(sums).await?.all().await
+    db.query_all(sums).await
 }
 
 /// Two processes transfer units and add them up, while servers and the network fail.
-async fn bank(universe: SimulatedUniverse) -> Result<Vec<(String, i64)>, SqlError> {
+async fn bank(universe: SimulatedUniverse) -> Result<Vec<(String, i64)>, Error> {
     let db = universe.database();
     open(&db).await?;
     universe.begin_faults(FaultRates {
@@ -66,7 +67,7 @@ async fn bank(universe: SimulatedUniverse) -> Result<Vec<(String, i64)>, SqlErro
             assert_eq!(total, 100 * ACCOUNTS);
             db.client().pause(Duration::from_millis(200)).await;
         }
-        Ok::<(), SqlError>(())
+        Ok::<(), Error>(())
     };
     let tasks = [tokio::spawn(work(db.clone(), 1)), tokio::spawn(work(other, 2))];
     for task in tasks {
@@ -105,7 +106,7 @@ fn a_client_with_a_late_clock_reads_old_rows() {
         transfer(&db, 0, 2).await?;
         let soon = sums(&db).await?;
         db.client().pause(Duration::from_secs(1)).await;
-        Ok::<_, SqlError>((soon, sums(&db).await?))
+        Ok::<_, Error>((soon, sums(&db).await?))
     });
     let run = run.expect("the clocks of the servers are right");
     let units = |ada, bob| vec![("ada".to_owned(), ada), ("bob".to_owned(), bob)];
@@ -131,7 +132,7 @@ fn a_drifting_clock_reads_old_rows_once_it_has_left_its_bound() {
         transfer(&db, 0, 2).await?;
         let beyond = sums(&db).await?;
         db.client().pause(Duration::from_secs(1)).await;
-        Ok::<_, SqlError>([within, beyond, sums(&db).await?])
+        Ok::<_, Error>([within, beyond, sums(&db).await?])
     });
     let run = run.expect("the clocks of the servers are right");
     let units = |ada, bob| vec![("ada".to_owned(), ada), ("bob".to_owned(), bob)];
@@ -141,7 +142,7 @@ fn a_drifting_clock_reads_old_rows_once_it_has_left_its_bound() {
 }
 
 /// Adds an account, and counts the attempts.
-async fn add(db: &Database, id: i64, attempts: &Cell<u32>) -> Result<(), SqlError> {
+async fn add(db: &Database, id: i64, attempts: &Cell<u32>) -> Result<(), Error> {
     let added = db.run(|txn| async move {
         attempts.set(attempts.get() + 1);
         let insert = "INSERT INTO accounts (id, owner, units) VALUES (@id, 'cyd', 1)";
@@ -151,7 +152,7 @@ async fn add(db: &Database, id: i64, attempts: &Cell<u32>) -> Result<(), SqlErro
 }
 
 /// Injects faults into individual commits, and checks what the program observes.
-async fn fail_commits(db: Arc<Database>, faults: &Faults) -> Result<(), SqlError> {
+async fn fail_commits(db: Arc<Database>, faults: &Faults) -> Result<(), Error> {
     open(&db).await?;
     let attempts = Cell::new(0);
     faults.abort_next_commit();
@@ -160,10 +161,10 @@ async fn fail_commits(db: Arc<Database>, faults: &Faults) -> Result<(), SqlError
     assert!(attempts.get() >= 3, "{} attempts, of which two were aborted", attempts.get());
     faults.lose_next_outcome();
     let unknown = add(&db, 11, &attempts).await.expect_err("the outcome is lost");
-    assert_eq!(unknown.kind, ErrorKind::OutcomeUnknown, "{unknown}");
+    assert_eq!(unknown.kind(), ErrorKind::OutcomeUnknown, "{unknown}");
     assert!(!unknown.is_retryable());
     let again = add(&db, 11, &attempts).await.expect_err("the commit has taken effect");
-    assert_eq!(again.kind, ErrorKind::AlreadyExists, "{again}");
+    assert_eq!(again.kind(), ErrorKind::AlreadyExists, "{again}");
     add(&db, 12, &attempts).await
 }
 
@@ -181,7 +182,7 @@ async fn a_stored_sample_takes_no_requested_fault() {
     universe.faults().lose_next_outcome();
     db.session().execute("ANALYZE").await.expect("it samples");
     let unknown = add(&db, 11, &Cell::new(0)).await.expect_err("the outcome is lost");
-    assert_eq!(unknown.kind, ErrorKind::OutcomeUnknown, "{unknown}");
+    assert_eq!(unknown.kind(), ErrorKind::OutcomeUnknown, "{unknown}");
 }
 
 #[test]
@@ -192,7 +193,7 @@ fn commits_fail_on_request_in_a_simulated_universe() {
         universe.faults().delay_next_commit(Duration::from_millis(400));
         transfer(&universe.database(), 0, 1).await?;
         assert!(universe.elapsed() - began >= Duration::from_millis(400));
-        Ok::<(), SqlError>(())
+        Ok::<(), Error>(())
     });
     let run = run.expect("the servers keep their rules");
     run.value.expect("the other commits succeed");
@@ -202,8 +203,7 @@ fn commits_fail_on_request_in_a_simulated_universe() {
 #[test]
 fn queries_have_simulated_time() {
     let run = Universe::simulated(6).run(|universe| async move {
-        let found = universe.database().session().execute("SELECT CURRENT_TIMESTAMP()").await?;
-        found.first::<(DateTime<Utc>,)>().await
+        universe.database().query_optional::<(DateTime<Utc>,)>("SELECT CURRENT_TIMESTAMP()").await
     });
     let (now,) = run.expect("it opens").value.expect("a query").expect("a row");
     let start = "2026-01-01T00:00:00Z".parse::<DateTime<Utc>>().expect("a time");

@@ -33,7 +33,7 @@ async fn a_universe_is_raised_before_it_stores_stamps() {
     assert_eq!(write(&universe).await, Ok(true));
     // A backup made by a newer program may need a level that this program cannot read.
     let refused = universe.databases().raise(99).await.expect_err("no program reads it");
-    assert!(refused.message.contains("needs level 99"), "{refused}");
+    assert!(refused.message().contains("needs level 99"), "{refused}");
     universe.close();
     Universe::open(dir.path()).await.expect("the folder has its former level").close();
 }

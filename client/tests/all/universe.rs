@@ -112,17 +112,17 @@ async fn a_second_database_is_opened_by_its_name() {
         assert_eq!(found, [[Value::Int64(id)]], "{name}");
     }
     let Err(error) = universe.open_database("shoq").await else { panic!("it does not exist") };
-    assert_eq!(error.message, "database `shoq` does not exist");
-    assert_eq!(error.hint.as_deref(), Some("did you mean `shop`?"));
+    assert_eq!(error.message(), "database `shoq` does not exist");
+    assert_eq!(error.hint(), Some("did you mean `shop`?"));
     rows(&universe, "DROP DATABASE shop").await;
     let Err(error) = universe.open_database("shop").await else { panic!("it was dropped") };
-    assert_eq!(error.message, "database `shop` does not exist");
+    assert_eq!(error.message(), "database `shop` does not exist");
     universe.close();
 }
 
 #[tokio::test]
 async fn an_unknown_scheme_is_not_a_folder() {
-    let error = client::Connection::open("store://a/b").await.err().expect("it is refused");
+    let error = client::api::Db::open("store://a/b").await.expect_err("it is refused");
     assert!(error.to_string().contains("unknown scheme store://"), "{error}");
 }
 
@@ -131,5 +131,5 @@ async fn a_session_reports_that_its_universe_is_closed() {
     let mut session = client::api::Db::open("temporary").await.expect("it opens").session();
     let created = session.execute("CREATE TABLE t (k INT64) PRIMARY KEY (k)").await;
     let Err(error) = created else { panic!("the universe is gone") };
-    assert!(error.message.contains("the universe is closed"), "{error}");
+    assert!(error.message().contains("the universe is closed"), "{error}");
 }

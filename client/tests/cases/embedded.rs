@@ -5,7 +5,7 @@ use crate::runner::answer::{Answer, Column, Failure, Format, Outcome};
 use crate::runner::expected::PLAN;
 use crate::runner::{Database, Lines, Result, Route};
 use client::Universe;
-use sql::{Session, SqlError, kind_name};
+use sql::{Error, Session, kind_name};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
@@ -65,7 +65,7 @@ impl Database for Case<'_> {
 /// Runs a statement, and reads all its rows.
 async fn execute(session: &mut Session, sql: &str) -> Outcome {
     let failure =
-        |error: SqlError| Failure { code: format!("{:?}", error.kind), text: error.render(sql) };
+        |error: Error| Failure { code: format!("{:?}", error.kind()), text: error.render(sql) };
     let result = session.execute(sql).await.map_err(failure)?;
     if result.columns.is_empty() {
         return Ok(result.affected.map_or(Answer::Done, Answer::Changed));

@@ -3,7 +3,7 @@
 use crate::Shared;
 use crate::runner::answer::Format;
 use crate::runner::{Database, Lines, Result, Route};
-use sql::live::postgres::{Connection, Start, Transcript};
+use sql::postgres::{Connection, Start, Transcript};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
@@ -26,15 +26,15 @@ impl Route for Postgres {
     fn create_database(&self) -> Result<Box<dyn Database + '_>> {
         let (name, main) = (self.shared.new_name(), self.shared.universe.database());
         let database = self.shared.runtime.block_on(async {
-            let created = connect(main.live())?.ask(&format!("CREATE DATABASE {name}"), "").await;
+            let created = connect(&main)?.ask(&format!("CREATE DATABASE {name}"), "").await;
             assert!(created.error.is_none(), "{created:?}");
-            main.live().databases().open(&name).await
+            main.databases().open(&name).await
         })?;
         Ok(Box::new(Case { connections: BTreeMap::new(), database, route: self }))
     }
 }
 
-fn connect(database: &Arc<sql::live::Database>) -> Result<Connection, sql::live::Error> {
+fn connect(database: &Arc<sql::Database>) -> Result<Connection, sql::Error> {
     let settings = &[("TimeZone".to_owned(), "UTC".to_owned())];
     let start = Start { process_id: 1, user: "postgres", is_admin: true, settings };
     Connection::new(database.clone(), &start)
@@ -42,7 +42,7 @@ fn connect(database: &Arc<sql::live::Database>) -> Result<Connection, sql::live:
 
 struct Case<'r> {
     connections: BTreeMap<String, Connection>,
-    database: Arc<sql::live::Database>,
+    database: Arc<sql::Database>,
     route: &'r Postgres,
 }
 

@@ -35,7 +35,7 @@ pub fn embedded_guard(universe: &client::Universe) -> Arc<Guard> {
     let guard =
         Guard::new(universe.client(), start, AccessLog::new(universe.folder().join("access.log")));
     let told = guard.clone();
-    universe.databases().live().wrap_user_service(|service| {
+    universe.databases().wrap_user_service(|service| {
         Arc::new(move |account, request| {
             if !request.new_users().is_empty() {
                 told.expect_users();
@@ -67,7 +67,7 @@ impl EmulatorPages {
         threads: &Threads,
     ) -> Result<EmulatorPages, Error> {
         let servers = nodes(universe).to_vec();
-        let recorder = Recorder::new(servers.clone(), universe.databases().live().clone());
+        let recorder = Recorder::new(servers.clone(), universe.databases().clone());
         let parts = Parts {
             recorder: recorder.clone(),
             guard: guard.clone(),

@@ -32,7 +32,7 @@ pub fn spanner_gateway(
     guard: Arc<Guard>,
     query_memory: usize,
 ) -> Gateway {
-    Gateway::over(databases)
+    Gateway::new(databases)
         .with_origins(origins)
         .with_statements_on(statements.handle().clone())
         .with_request_bytes(query_memory / REQUESTS_SHARE)

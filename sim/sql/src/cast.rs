@@ -207,7 +207,7 @@ impl<'p> Cast<'p> {
         let (database, port) = self.persist("a connection", connect).await?;
         self.introduce(NodeId(port.number()), database.databases());
         let process =
-            Process { gateway: Gateway::over(database.databases().clone()), database, port };
+            Process { gateway: Gateway::new(database.databases().clone()), database, port };
         Ok(self.processes.borrow_mut().entry(owner).or_insert(process).clone())
     }
 

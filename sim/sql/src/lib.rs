@@ -159,7 +159,7 @@ async fn play(
     trace: bool,
 ) -> Result<(Records, Journal, Done, BTreeSet<Pair>), Violation> {
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
-    let main = &universe.database().live().clone();
+    let main = &universe.database().clone();
     let database = match plan.drill {
         Some(drill) => Box::pin(drill.create(main)).await,
         None => Box::pin(setup::create(main, plan)).await,

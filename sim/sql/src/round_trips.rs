@@ -40,7 +40,7 @@ async fn run(connection: &mut Connection, batch: &str) {
 }
 
 async fn count_all(universe: SimulatedUniverse) -> Vec<String> {
-    let main = universe.database().live().clone();
+    let main = universe.database().clone();
     let database = main.databases().create_postgres("postgres").await.expect("is created");
     database.fix_samples();
     let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };

@@ -46,7 +46,7 @@ pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, 
         session.execute(&sql).await?;
     }
     // The first call creates the registry of the API.
-    api::create_session(&Gateway::over(database.databases().clone()), database).await?;
+    api::create_session(&Gateway::new(database.databases().clone()), database).await?;
     move_keys(database, plan, 1, 3, 2).await?;
     move_keys(database, plan, 5, 3, 3).await.map(|_| database.clone())
 }

@@ -3,17 +3,14 @@
 use crate::executor::{Answer, ClientPort, Errand, LevelsAnswer, Outbox};
 use crate::faults::Damage;
 use crate::plants::{DETECTORS, Detector};
-use crate::program::ProgramWorld;
 use crate::scenario::Scenario;
 use crate::upgrade::machines::Order;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
-use history::Story;
 use parking_lot::Mutex;
 use proto::plant::Plant;
 use proto::request::Request;
 use proto::{GroupId, NodeId};
-use released_tables::catalog::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::TrueTime;
@@ -98,17 +95,4 @@ pub const CONTROLS: [Control; Plant::ALL.len()] = {
 const fn control(detector: Detector) -> Control {
     let Detector { fault, scenario, checker, alone } = detector;
     Control { plant: Plant::of(fault), rule: fault.rule(), scenario, checker, alone }
-}
-
-/// A database's name and catalog.
-pub type NamedCatalog = (String, Arc<Catalog>);
-
-impl ProgramWorld {
-    /// Checks that the program's reads and writes in these databases were strictly serializable,
-    /// and explains each anomaly. The explanations show a row's version number in place of its
-    /// value.
-    pub fn anomalies(&self, databases: &[NamedCatalog]) -> Vec<Story> {
-        let live = databases.iter().map(|(name, catalog)| (name.clone(), catalog.live().clone()));
-        self.anomalies_in(&Vec::from_iter(live))
-    }
 }

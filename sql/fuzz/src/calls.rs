@@ -5,7 +5,7 @@ use super::mutate::Text;
 use super::random::Random;
 use super::values::{TYPES, value};
 use sql::functions::FUNCTIONS;
-use sql::parse::{Literal, PartKind, parts};
+use sql::{Literal, PartKind, parts};
 use tables::{Type, Value, kind_name};
 
 /// Generates a query that calls a function. Half of the calls take their arguments from the rows of

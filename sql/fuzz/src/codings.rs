@@ -55,7 +55,7 @@ pub static CODINGS: [Coding; 7] = [
         data_type: Type::Timestamp,
         encode: "TIMESTAMP_SECONDS({})",
         decode: "UNIX_SECONDS({})",
-        constant: |n| format!("TIMESTAMP '{}'", Value::Timestamp(n * MICROS_PER_SECOND)),
+        constant: |n| format!("TIMESTAMP '{}'", Value::from_micros(n * MICROS_PER_SECOND)),
     },
     Coding {
         data_type: Type::String(None),
@@ -174,8 +174,8 @@ fn number_of(value: &Value) -> Option<i64> {
     match value {
         Value::Float64(float) if float.fract() == 0.0 => Some(*float as i64),
         Value::Date(days) => Some(i64::from(*days)),
-        Value::Timestamp(micros) if micros % MICROS_PER_SECOND == 0 => {
-            Some(micros / MICROS_PER_SECOND)
+        Value::Timestamp(at) if at.micros % MICROS_PER_SECOND == 0 && at.nanos == 0 => {
+            Some(at.micros / MICROS_PER_SECOND)
         }
         Value::String(text) => of_text(text),
         Value::Bytes(bytes) => of_text(std::str::from_utf8(bytes).ok()?),

@@ -16,8 +16,8 @@ use super::random::Random;
 use super::relations::{Verdict, compare};
 use super::templates::{TEMPLATES, Template, expression};
 use ::tables::{ErrorKind, Result, Row, Type, Value, kind_name};
+use sql::Literal;
 use sql::execute::Session;
-use sql::parse::Literal;
 use sql::query::Params;
 use std::ops::Range;
 
@@ -59,7 +59,7 @@ impl Answer {
     pub fn agrees(&self, other: &Answer) -> bool {
         match (&self.found, &other.found) {
             (Ok(one), Ok(other)) => one == other,
-            (Err(one), Err(other)) => one.kind == other.kind,
+            (Err(one), Err(other)) => one.kind() == other.kind(),
             _ => false,
         }
     }
@@ -262,7 +262,7 @@ impl Calls {
     fn is_skipped(&self, calls: &[usize], results: [&Result<Vec<Row>>; 2]) -> bool {
         let ([Ok(rows), Err(error)] | [Err(error), Ok(rows)]) = results else { return false };
         let has_null = matches!(calls, [call] if self.rows[*call].iter().any(Value::is_null));
-        let is_null_or_error = *rows == [[Value::Null]] && error.kind == ErrorKind::OutOfRange;
+        let is_null_or_error = *rows == [[Value::Null]] && error.kind() == ErrorKind::OutOfRange;
         self.template.is_nested() && has_null && is_null_or_error
     }
 
@@ -298,16 +298,18 @@ impl Calls {
             }
             let expected = match (expected, &answer.found) {
                 // A panic is a fault, even if all forms of the call panic.
-                (_, Err(found)) if found.kind == ErrorKind::Internal => vec!["no fault".to_owned()],
-                (Err(expected), Err(found)) if expected.kind == found.kind => continue,
+                (_, Err(found)) if found.kind() == ErrorKind::Internal => {
+                    vec!["no fault".to_owned()]
+                }
+                (Err(expected), Err(found)) if expected.kind() == found.kind() => continue,
                 _ if self.is_unstable_sum() => continue,
-                (_, Err(found)) if found.kind == ErrorKind::Type && self.has_text_for_time() => {
+                (_, Err(found)) if found.kind() == ErrorKind::Type && self.has_text_for_time() => {
                     continue;
                 }
-                (Err(error), _) if error.kind == ErrorKind::Unsupported => {
-                    return Verdict::Refused(error.message);
+                (Err(error), _) if error.kind() == ErrorKind::Unsupported => {
+                    return Verdict::Refused(error.message().to_owned());
                 }
-                (Err(error), _) => vec![format!("{:?}: {error}", error.kind)],
+                (Err(error), _) => vec![format!("{:?}: {error}", error.kind())],
                 (Ok(rows), _) => self.lines(&rows),
             };
             let found = answer.found.clone().map(|rows| self.lines(&rows));
@@ -417,7 +419,7 @@ async fn ask(session: &mut Session, statement: &str, params: &Params) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ::tables::SqlError;
+    use ::tables::Error;
 
     #[test]
     fn only_sums_that_cancel_or_overflow_may_differ() {
@@ -455,7 +457,7 @@ mod tests {
             let template = TEMPLATES.iter().find(|template| template.texts[0] == start);
             let mut calls = Calls::of(template.expect(start), &mut Random::new(1));
             calls.rows = vec![vec![Value::Int64(i64::MIN), second]];
-            let error = Err(SqlError::new(kind, "INT64 overflow"));
+            let error = Err(Error::new(kind, "INT64 overflow"));
             calls.is_skipped(&[0], [&Ok(vec![vec![Value::Null]]), &error])
         };
         assert!(is_skipped("MOD(-", Value::Null, ErrorKind::OutOfRange));

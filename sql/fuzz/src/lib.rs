@@ -215,7 +215,7 @@ async fn patiently<T>(
     let mut attempts = 1;
     loop {
         match run(session).await {
-            Err(error) if is_passing(error.kind) && attempts < ATTEMPTS_MAX => attempts += 1,
+            Err(error) if is_passing(error.kind()) && attempts < ATTEMPTS_MAX => attempts += 1,
             done => return done,
         }
     }

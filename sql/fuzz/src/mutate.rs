@@ -7,7 +7,7 @@
 use super::examples::STATEMENTS;
 use super::random::Random;
 use sql::functions::FUNCTIONS;
-use sql::parse::parts;
+use sql::parts;
 use std::sync::LazyLock;
 
 /// A tokenized statement.

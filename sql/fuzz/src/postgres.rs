@@ -6,8 +6,8 @@ use super::random::Random;
 use super::statement::{Expr, Function, Query, Source};
 use super::tables::{Table, Tables};
 use super::{SHRINKS_MAX, Summary, shrink};
-use ::tables::{Result, SqlError, Type, Value};
-use sql::live::postgres::Connection;
+use ::tables::{Error, Result, Type, Value};
+use sql::postgres::Connection;
 
 const NUMBERS: [&str; 6] = ["smallint", "integer", "bigint", "numeric", "real", "double precision"];
 const QUERIES: usize = 24;
@@ -93,7 +93,7 @@ impl<O: Server, R: Server> Pair<O, R> {
     async fn require(&mut self, sql: &str) -> Result<()> {
         let done = self.0.answer(sql).await.and(self.1.answer(sql).await);
         done.map(drop)
-            .map_err(|[state, message]| SqlError::internal(format!("{sql}: {state}: {message}")))
+            .map_err(|[state, message]| Error::internal(format!("{sql}: {state}: {message}")))
     }
 
     async fn judge(&mut self, form: Form, query: &Query) -> Result<Verdict> {

@@ -157,11 +157,11 @@ pub(super) fn compare(statement: String, wanted: Vec<String>, got: Result<Vec<St
     let (got, error) = match got {
         Ok(got) if got == wanted => return Ok(()),
         Ok(got) => (got, None),
-        Err(error) if error.kind == ErrorKind::Unsupported => {
-            return Err(Verdict::Refused(error.message));
+        Err(error) if error.kind() == ErrorKind::Unsupported => {
+            return Err(Verdict::Refused(error.message().to_owned()));
         }
         Err(error) => {
-            let text = format!("{:?}: {error}", error.kind);
+            let text = format!("{:?}: {error}", error.kind());
             (vec![text.clone()], Some(text.chars().take(40).collect()))
         }
     };
@@ -249,7 +249,7 @@ async fn paths(
         let statement = Query { from, ..tables.coding.query(query) }.to_string();
         match rows(session, &statement).await {
             // The indexes were not created, so there is nothing to compare.
-            Err(error) if error.kind == ErrorKind::Schema && !has_indexes => {}
+            Err(error) if error.kind() == ErrorKind::Schema && !has_indexes => {}
             got => compare(statement, expected.clone(), got)?,
         }
     }

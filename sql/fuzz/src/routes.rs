@@ -7,12 +7,12 @@ use super::texts::{Failure, Sandbox, Watcher};
 use super::trial::{self, Answer, Fault};
 use super::values::{TYPES, simpler, value};
 use super::{Summary, calls};
+use sql::Literal;
 use sql::execute::Database;
-use sql::parse::Literal;
 use sql::query::params;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
-use tables::{Element, Result, SqlError, Type, Value, kind_name};
+use tables::{Element, Error, Result, Type, Value, kind_name};
 
 /// The number of values per seed.
 const VALUES: usize = 6;
@@ -234,14 +234,14 @@ impl Trip<'_> {
     }
 
     async fn does(&self, sql: &str) -> Result<(), Fault> {
-        let refused = |error: SqlError| Fault::Changed(sql.to_owned(), error.message);
+        let refused = |error: Error| Fault::Changed(sql.to_owned(), error.message().to_owned());
         self.run(sql).await?.map(drop).map_err(refused)
     }
 
     async fn arrives(&self, sql: &str, expected: &Value) -> Result<(), Fault> {
         match self.run(sql).await? {
             Ok((_, rows)) => self.same(sql, &rows, expected),
-            Err(error) => Err(Fault::Changed(sql.to_owned(), error.message)),
+            Err(error) => Err(Fault::Changed(sql.to_owned(), error.message().to_owned())),
         }
     }
 

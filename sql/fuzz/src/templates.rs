@@ -7,7 +7,7 @@
 
 use ::tables::{Type, Value, kind_name, unescape_bytes};
 use sql::functions::{FUNCTIONS, Function};
-use sql::parse::{Literal, Part, PartKind, parts};
+use sql::{Literal, Part, PartKind, parts};
 use std::sync::LazyLock;
 
 /// A function or operator call.

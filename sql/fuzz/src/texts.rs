@@ -9,7 +9,7 @@ use super::mutate::{Text, shorter, text};
 use super::random::Random;
 use super::trial::{self, Answer, Fault};
 use super::{ATTEMPTS_MAX, SHRINKS_MAX, Summary, is_passing};
-use sql::execute::{Database, Databases, Tag};
+use sql::execute::{Command, Database, Databases};
 use sql::query::params;
 use std::fmt;
 use std::sync::Arc;
@@ -121,7 +121,7 @@ impl Sandbox {
         let mut attempts = 1;
         loop {
             match self.replace_once().await {
-                Err(error) if is_passing(error.kind) && attempts < ATTEMPTS_MAX => attempts += 1,
+                Err(error) if is_passing(error.kind()) && attempts < ATTEMPTS_MAX => attempts += 1,
                 done => return done,
             }
         }
@@ -167,17 +167,17 @@ impl Sandbox {
 }
 
 /// Whether this kind of statement leaves all databases unchanged.
-fn is_reading(tag: Tag) -> bool {
+fn is_reading(tag: Command) -> bool {
     matches!(
         tag,
-        Tag::Select
-            | Tag::Explain
-            | Tag::Show
-            | Tag::Set
-            | Tag::Begin
-            | Tag::Analyze
-            | Tag::Use
-            | Tag::StartBatch
+        Command::Select
+            | Command::Explain
+            | Command::Show
+            | Command::Set
+            | Command::Begin
+            | Command::Analyze
+            | Command::Use
+            | Command::StartBatch
     )
 }
 

@@ -5,8 +5,8 @@
 
 use super::{ATTEMPTS_MAX, Summary, is_passing, leaked_internals};
 use parking_lot::Mutex;
-use sql::execute::{Database, Session, Tag};
-use sql::live::internal::{PANIC, text_of_panic};
+use sql::execute::{Command, Database, Session};
+use sql::internal::{PANIC, text_of_panic};
 use sql::query::Params;
 use std::fmt;
 use std::mem::discriminant;
@@ -14,7 +14,7 @@ use std::panic;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
-use tables::{ErrorKind, Result, Row, SqlError, Value};
+use tables::{Error, ErrorKind, Result, Row, Value};
 use tokio::task::{JoinError, JoinHandle};
 
 /// The usual time limit for a statement over small tables.
@@ -24,7 +24,7 @@ pub const PATIENCE: Duration = Duration::from_secs(10);
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// A statement's result: its kind and rows, or the error it was rejected with.
-pub type Answer = Result<(Tag, Vec<Row>)>;
+pub type Answer = Result<(Command, Vec<Row>)>;
 
 /// A way in which a statement or value breaks the database.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl Summary {
     pub(super) fn count(&mut self, answer: &Answer) {
         match answer {
             Ok(_) => self.agreed += 1,
-            Err(error) => *self.refused.entry(format!("{:?}", error.kind)).or_default() += 1,
+            Err(error) => *self.refused.entry(format!("{:?}", error.kind())).or_default() += 1,
         }
     }
 }
@@ -120,7 +120,7 @@ async fn end(
     let panicked = |failed: JoinError| Fault::Panic(text_of_panic(&*failed.into_panic()));
     let (answer, revived) = ended.map_err(panicked)?;
     judge(sql, &answer)?;
-    revived.map_err(|error| Fault::Stuck(error.message))?;
+    revived.map_err(|error| Fault::Stuck(error.message().to_owned()))?;
     Ok(answer)
 }
 
@@ -129,13 +129,14 @@ async fn end(
 /// # Errors
 /// Returns the fault that was found.
 fn judge(sql: &str, answer: &Answer) -> Result<(), Fault> {
-    let Err(SqlError { kind, message, hint, .. }) = answer else { return Ok(()) };
+    let Err(error) = answer else { return Ok(()) };
+    let message = error.message();
     if let Some(panic) = message.strip_prefix(PANIC) {
         return Err(Fault::Panic(panic.to_owned()));
     }
-    let text = format!("{message}\n{}", hint.as_deref().unwrap_or_default());
+    let text = format!("{message}\n{}", error.hint().unwrap_or_default());
     let text = text.trim_end();
-    let part = match kind {
+    let part = match error.kind() {
         ErrorKind::Internal => Some("an internal error"),
         _ => leaked_internals::find(text, sql),
     };
@@ -158,7 +159,7 @@ async fn revive(session: &mut Session) -> Result<()> {
     answer(session, "SET READ_ONLY_STALENESS = 'STRONG'", &sql::Params::new()).await?;
     match &answer(session, "SELECT 1", &sql::Params::new()).await?.1[..] {
         [row] if row[..] == [Value::Int64(1)] => Ok(()),
-        other => Err(SqlError::internal(format!("the answer is {other:?}"))),
+        other => Err(Error::internal(format!("the answer is {other:?}"))),
     }
 }
 
@@ -167,7 +168,7 @@ async fn answer(session: &mut Session, sql: &str, params: &Params) -> Answer {
     let mut attempts = 1;
     loop {
         match once(session, sql, params).await {
-            Err(error) if is_passing(error.kind) && attempts < ATTEMPTS_MAX => attempts += 1,
+            Err(error) if is_passing(error.kind()) && attempts < ATTEMPTS_MAX => attempts += 1,
             done => return done,
         }
     }
@@ -175,13 +176,13 @@ async fn answer(session: &mut Session, sql: &str, params: &Params) -> Answer {
 
 async fn once(session: &mut Session, sql: &str, params: &Params) -> Answer {
     let result = session.execute_with(sql, params).await?;
-    Ok((result.tag, result.collect().await?))
+    Ok((result.command, result.collect().await?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::live::internal::from_panic;
+    use sql::internal::from_panic;
     use std::future::pending;
 
     async fn fault(answer: Answer, revived: Result<()>) -> Option<Fault> {
@@ -195,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn each_fault_is_noticed() {
-        let refused = |kind, message: &str| Err(SqlError::new(kind, message));
+        let refused = |kind, message: &str| Err(Error::new(kind, message));
         let is_innards = |fault| matches!(fault, Some(Fault::Innards(..)));
         let internal = refused(ErrorKind::Internal, "the schema is not there");
         assert!(is_innards(fault(internal, Ok(())).await));
@@ -203,19 +204,19 @@ mod tests {
         assert!(is_innards(fault(named, Ok(())).await));
 
         let panic = Some(Fault::Panic("out of bounds".to_owned()));
-        assert_eq!(fault(Err(from_panic(&"out of bounds").into()), Ok(())).await, panic);
+        assert_eq!(fault(Err(from_panic(&"out of bounds")), Ok(())).await, panic);
         assert_eq!(end(tokio::spawn(panics()), "SELECT 1", PATIENCE).await.err(), panic);
 
         let work = tokio::spawn(pending());
         assert_eq!(end(work, "SELECT 1", Duration::ZERO).await.err(), Some(Fault::Slow));
-        let stuck = fault(Ok((Tag::Begin, Vec::new())), Err(SqlError::internal("no"))).await;
+        let stuck = fault(Ok((Command::Begin, Vec::new())), Err(Error::internal("no"))).await;
         assert_eq!(stuck, Some(Fault::Stuck("no".to_owned())));
     }
 
     #[tokio::test]
     async fn answers_and_good_errors_are_no_faults() {
-        let refused = SqlError::type_error("STRING cannot be cast to DATE");
+        let refused = Error::type_error("STRING cannot be cast to DATE");
         assert_eq!(fault(Err(refused), Ok(())).await, None);
-        assert_eq!(fault(Ok((Tag::Select, Vec::new())), Ok(())).await, None);
+        assert_eq!(fault(Ok((Command::Select, Vec::new())), Ok(())).await, None);
     }
 }

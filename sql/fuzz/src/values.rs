@@ -103,8 +103,8 @@ pub fn value(random: &mut Random, of: Type) -> Value {
         Type::Bytes(_) => Value::Bytes(bytes(random)),
         Type::Date if random.percent(50) => Value::Date(*random.pick(&DAYS)),
         Type::Date => Value::Date(random.below(40_000) as i32 - 20_000),
-        Type::Timestamp if random.percent(50) => Value::Timestamp(*random.pick(&MICROS)),
-        Type::Timestamp => Value::Timestamp(random.below(1 << 52) as i64 - (1 << 51)),
+        Type::Timestamp if random.percent(50) => Value::from_micros(*random.pick(&MICROS)),
+        Type::Timestamp => Value::from_micros(random.below(1 << 52) as i64 - (1 << 51)),
         Type::Uuid => {
             let byte = if random.percent(30) { *random.pick(&[0, 255]) } else { random.below(256) };
             Value::Uuid([byte as u8; 16])
@@ -115,6 +115,9 @@ pub fn value(random: &mut Random, of: Type) -> Value {
             Value::Json(open + &close)
         }
         Type::Json => Value::Json(document(random, 3).to_string()),
+        Type::Interval | Type::Decimal | Type::Time | Type::TokenList => {
+            unreachable!("no case has a {of}")
+        }
         Type::Array(Element::Struct) => structures(random),
         Type::Array(element) => {
             let length = *random.pick(&[0, 1, 1, 2, 3, 100]);

@@ -42,9 +42,9 @@ impl Variant {
         session: &mut Session,
         tables: &Tables,
     ) -> Verdict {
-        let before = replace(&mut session.begin().settings, self.settings());
+        let before = replace(&mut session.settings, self.settings());
         let mut verdict = case.judge(session, tables).await;
-        session.begin().settings = before;
+        session.settings = before;
         if let Verdict::Refused(text) | Verdict::Differs(Difference { statement: text, .. }) =
             &mut verdict
         {

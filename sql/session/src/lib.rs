@@ -43,9 +43,9 @@
 //! recompile the planner, because Rust compiles the body of an `async fn` in the crate that awaits
 //! it.
 //!
-//! ## Names
-//! The crates of this workspace import this one as `sql`. Programs get the wrappers in
-//! `sql/released`.
+//! ## DataFusion
+//! The feature `datafusion` adds the module `scan`, which gives the tables to a DataFusion program.
+//! No statement needs it.
 //!
 //! ## Not in this crate
 //! This crate uses no sockets: the transaction-layer client sends the requests. Its only files are
@@ -57,6 +57,8 @@ pub mod functions;
 pub mod plants;
 pub mod postgres;
 pub mod query;
+#[cfg(feature = "datafusion")]
+pub mod scan;
 mod sessions;
 pub mod sorter;
 pub(crate) mod system;

@@ -4,7 +4,7 @@
 use crate::import::{TABLES, connected, data};
 use crate::nodes::{Cluster, Plan, zone_of};
 use crate::support::{feed, flights, meridian, run};
-use client::{Cluster as Connection, ConnectOptions, Database, SqlError, Transaction, params};
+use client::{Cluster as Connection, ConnectOptions, Database, Error, Transaction, params};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -49,7 +49,7 @@ fn is_led_in(cluster: &Cluster, carrier: &str, zone: &str) -> Result<(), String>
 
 /// Adds a loyalty point to airline UA. The database client retries the transaction after transient
 /// errors, so this must not fail.
-async fn earn(db: &Database) -> Result<(), SqlError> {
+async fn earn(db: &Database) -> Result<(), Error> {
     let work = |txn: Transaction| async move {
         let add = "UPDATE loyalty SET points = points + 1 WHERE carrier = 'UA'";
         txn.execute(add, &params(&[])).await.map(|_| ())
@@ -57,7 +57,7 @@ async fn earn(db: &Database) -> Result<(), SqlError> {
     db.run(work).await.map(|_| ())
 }
 
-async fn look(db: &Arc<Database>) -> Result<(), SqlError> {
+async fn look(db: &Arc<Database>) -> Result<(), Error> {
     let seen = db
         .session()
         .execute("SELECT COUNT(*) FROM flights WHERE carrier = 'UA' AND flight < 200")

@@ -22,7 +22,6 @@ use sql::{Field, Struct, Type, Value};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::atomic::{AtomicU32, Ordering};
-use tables::convert::{FromLive, ToLive};
 use tokio::runtime::Runtime;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
@@ -316,9 +315,7 @@ fn decode_row(values: &[prost_types::Value], fields: &[spanner::struct_type::Fie
 
 /// Decodes a value by the rules of the API. Panics if it does not have the encoding of its type.
 fn decode(value: &prost_types::Value, of: &spanner::Type) -> Value {
-    let parse = |text: &str, of: Type| {
-        Value::from_live(sql::live::Value::parse_exact(text, &of.to_live()).expect(text))
-    };
+    let parse = |text: &str, of: Type| Value::parse_exact(text, &of).expect(text);
     let float = |kind: &Kind| match kind {
         Kind::NumberValue(number) => *number,
         Kind::StringValue(text) if text == "NaN" => f64::NAN,

@@ -3,7 +3,10 @@
 use super::Batch;
 use super::connection::Answer;
 use crate::handle::Handle;
-use client::{Database, Error, Mutation, MutationKind, Params, Prepared, Session};
+use client::api::{Bind, SessionCalls};
+use client::{
+    Database, Error, Mutation, MutationKind, Params, Prepared, Record, Session, StatementKind,
+};
 use meridian_command::target::Opened;
 use sql::{Row, split};
 use std::collections::HashMap;
@@ -19,13 +22,13 @@ pub async fn existing(opened: &Opened, name: &str) -> Result<Option<Arc<Database
     if !databases.list().await?.iter().any(|other| other == name) {
         return Ok(None);
     }
-    Ok(databases.open(name).await.map(Some)?)
+    databases.open(name).await.map(Some)
 }
 
 /// Creates a database.
 pub async fn create(opened: &Opened, name: &str, schema: &str) -> Result<Arc<Database>, Error> {
     let statements: Vec<&str> = split(schema).iter().map(|found| found.sql).collect();
-    Ok(opened.handle().databases().create(name, &statements).await?)
+    opened.handle().databases().create(name, &statements).await
 }
 
 /// Writes rows as mutations.
@@ -68,9 +71,14 @@ impl Connection {
                 entry.insert(database.prepare(sql, &[]).await?)
             }
         };
-        let result = self.session.run(statement, params).await?;
-        let changed = result.affected.unwrap_or(0);
-        Ok(Answer { rows: result.collect().await?, changed })
+        let bound = statement.bind(params.clone());
+        if statement.columns().is_empty() {
+            return Ok(Answer { rows: Vec::new(), changed: self.session.exec(bound).await? });
+        }
+        let records: Vec<Record> = self.session.query_all(bound).await?;
+        let rows: Vec<Row> = records.into_iter().map(Record::into_values).collect();
+        let is_change = statement.kind() == StatementKind::Change;
+        Ok(Answer { changed: if is_change { rows.len() as u64 } else { 0 }, rows })
     }
 
     pub(super) async fn rollback(&mut self) -> Result<(), Error> {

@@ -225,8 +225,8 @@ impl ToSql for Cell {
             Value::Null => Ok(IsNull::Yes),
             Value::Int64(integer) => integer.to_sql_checked(of, out),
             Value::String(text) => text.to_sql_checked(of, out),
-            Value::Timestamp(micros) => {
-                let since_epoch = Duration::from_micros(u64::try_from(*micros)?);
+            Value::Timestamp(at) => {
+                let since_epoch = Duration::from_micros(u64::try_from(at.micros)?);
                 (UNIX_EPOCH + since_epoch).to_sql_checked(of, out)
             }
             other => Err(format!("the type of {other} is not supported").into()),
@@ -246,7 +246,7 @@ impl FromSql<'_> for Cell {
             Type::INT8 => Value::Int64(i64::from_sql(of, raw)?),
             Type::TIMESTAMPTZ => {
                 let since_epoch = SystemTime::from_sql(of, raw)?.duration_since(UNIX_EPOCH)?;
-                Value::Timestamp(since_epoch.as_micros().try_into()?)
+                Value::from_micros(since_epoch.as_micros().try_into()?)
             }
             _ => Value::String(String::from_sql(of, raw)?),
         }))
@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn values_survive_the_binary_format() {
-        for value in [Value::Int64(-7), Value::from("ε"), Value::Timestamp(1_700_000_000_000_001)]
+        for value in [Value::Int64(-7), Value::from("ε"), Value::from_micros(1_700_000_000_000_001)]
         {
             let cell = Cell(value);
             let mut raw = BytesMut::new();

@@ -47,7 +47,7 @@ pub async fn load(database: &Arc<Database>, folder: &Path) -> Result<(), Exit> {
         let words = ["--table", table, "--null", "NA"].map(OsString::from);
         let words = words.into_iter().chain([file(folder, table)?.into()]);
         let Import { options } = Import::try_parse_from(words).map_err(Exit::failed)?;
-        import(database.live(), &options, meridian_command::output::print_line).await?;
+        import(database, &options, meridian_command::output::print_line).await?;
     }
     Ok(())
 }

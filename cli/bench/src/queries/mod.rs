@@ -175,7 +175,7 @@ async fn ask(database: &Database, query: &str, arguments: &Arguments) -> Result<
 
 async fn rows(database: &Database, query: &str, scale: f64) -> Result<Vec<Row>, Error> {
     let read = database.read_only(TimestampBound::Strong).await?;
-    Ok(read.query(query, &params(&[("scale", scale.into())])).await?.collect().await?)
+    read.query(query, &params(&[("scale", scale.into())])).await?.collect().await
 }
 
 /// The output that the command prints and writes.

@@ -106,7 +106,7 @@ async fn insert(database: &Database, table: &str, lines: Vec<String>) -> Result<
         Ok(Mutation::new(MutationKind::InsertOrUpdate, table, &names, values))
     };
     let rows = lines.iter().map(row).collect::<Result<Vec<Mutation>, Error>>()?;
-    Ok(database.apply(rows).await.map(drop)?)
+    database.apply(rows).await.map(drop)
 }
 
 #[cfg(test)]

@@ -199,7 +199,7 @@ fn body(post: i64) -> Value {
 }
 
 fn created(post: i64) -> Value {
-    Value::Timestamp((FIRST_CREATED + post) * 1_000_000)
+    Value::from_micros((FIRST_CREATED + post) * 1_000_000)
 }
 
 #[cfg(test)]

@@ -122,7 +122,8 @@ fn run(prepared: &mut rusqlite::Statement<'_>, params: &Params) -> Result<Answer
 
 fn encode(value: &Value) -> Result<ValueRef<'_>, Error> {
     Ok(match value {
-        Value::Int64(integer) | Value::Timestamp(integer) => ValueRef::Integer(*integer),
+        Value::Int64(integer) => ValueRef::Integer(*integer),
+        Value::Timestamp(at) => ValueRef::Integer(at.micros),
         Value::String(text) => ValueRef::Text(text.as_bytes()),
         other => return Err(refused(format!("the type of {other} is not supported"))),
     })

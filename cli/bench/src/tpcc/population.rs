@@ -10,7 +10,7 @@ pub const DISTRICTS: i64 = 10;
 /// The amount that each customer has paid before the first transaction, in cents.
 const FIRST_PAYMENT: i64 = 1_000;
 /// The date of all initial rows.
-const LOADED: Value = Value::Timestamp(1_700_000_000_000_000);
+const LOADED: Value = Value::from_micros(1_700_000_000_000_000);
 
 /// Builds a row from values of different types.
 macro_rules! row {

@@ -341,5 +341,5 @@ impl Attempt<'_> {
 }
 
 fn now() -> Value {
-    Value::Timestamp((real_ns() / 1_000) as i64)
+    Value::from_micros((real_ns() / 1_000) as i64)
 }

@@ -22,7 +22,7 @@ fn topics_are_found_by_their_first_words() {
 async fn each_topic_fits_a_screen_and_the_examples_run_in_order() {
     for dialect in DIALECTS {
         let universe = client::Universe::builder().temporary().await.expect("it opens");
-        let mut session = universe.database().live().session();
+        let mut session = universe.database().session();
         if dialect == Dialect::Postgres {
             session.execute("CREATE DATABASE p DIALECT POSTGRESQL").await.expect("it is new");
             session.execute("USE p").await.expect("it exists");

@@ -1,7 +1,7 @@
 //! Statements and typed rows in one call, errors of any type, and scripts.
 
 use client::Error;
-use client::prelude::*;
+use client::api::*;
 use client::types::BigDecimal;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,7 +1,7 @@
 //! Tests transactions that are dropped early, panic, or never finish. Each one must leave no locks
 //! behind, and take effect either completely or not at all.
 
-use client::{Database, ErrorKind, SqlError, Transaction, TransactionOptions, Value, params};
+use client::{Database, Error, ErrorKind, Transaction, TransactionOptions, Value, params};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -26,7 +26,7 @@ async fn create_counters(db: &Arc<Database>) {
 }
 
 /// Pauses after each statement, because an embedded one may end without a wait (P16).
-async fn count_up(txn: &Transaction) -> Result<(), SqlError> {
+async fn count_up(txn: &Transaction) -> Result<(), Error> {
     for table in ["here", "there"] {
         txn.execute(&format!("UPDATE {table} SET n = n + 1 WHERE id = 1"), &params! {}).await?;
         tokio::task::yield_now().await;
@@ -35,15 +35,15 @@ async fn count_up(txn: &Transaction) -> Result<(), SqlError> {
 }
 
 /// Locks and reads both counters.
-async fn counters(db: &Database, timeout: Duration) -> Result<(i64, i64), SqlError> {
+async fn counters(db: &Database, timeout: Duration) -> Result<(i64, i64), Error> {
     let options = TransactionOptions { timeout: Some(timeout), ..Default::default() };
     let read = db.run_with(options, |txn| async move {
-        Ok::<_, SqlError>((counter(&txn, "here").await?, counter(&txn, "there").await?))
+        Ok::<_, Error>((counter(&txn, "here").await?, counter(&txn, "there").await?))
     });
     read.await.map(|(found, _)| found)
 }
 
-async fn counter(txn: &Transaction, table: &str) -> Result<i64, SqlError> {
+async fn counter(txn: &Transaction, table: &str) -> Result<i64, Error> {
     let key: &[Value] = &[Value::Int64(1)];
     let rows = txn.read_to_change(table, &[key]).await?;
     match rows.first().and_then(|row| row.as_ref()?.get(1)) {
@@ -115,13 +115,13 @@ pub async fn a_lock_that_is_left_is_noticed(db: Arc<Database>) {
     db.client().passed(begun).await.expect("the clock has a bound");
     count_up(&open).await.expect("it has the locks");
     let refused = counters(&db, Duration::from_millis(200)).await.expect_err("the rows are locked");
-    assert_eq!(refused.kind, ErrorKind::DeadlineExceeded, "{refused}");
+    assert_eq!(refused.kind(), ErrorKind::DeadlineExceeded, "{refused}");
     drop(open);
     assert_eq!(counters(&db, PATIENCE).await.expect("the rows are free"), (0, 0));
 }
 
 pub async fn a_closure_that_panics_leaves_no_locks(db: Arc<Database>) {
-    async fn fail(txn: Transaction) -> Result<(), SqlError> {
+    async fn fail(txn: Transaction) -> Result<(), Error> {
         count_up(&txn).await?;
         panic!("this panic belongs to the test");
     }
@@ -139,9 +139,9 @@ pub async fn a_closure_that_never_ends_leaves_no_locks(db: Arc<Database>) {
     let options = TransactionOptions { timeout, ..Default::default() };
     let ended = db.run_with(options, |txn| async move {
         count_up(&txn).await?;
-        std::future::pending::<Result<(), SqlError>>().await
+        std::future::pending::<Result<(), Error>>().await
     });
     let late = ended.await.expect_err("the closure never returns");
-    assert_eq!(late.kind, ErrorKind::DeadlineExceeded, "{late}");
+    assert_eq!(late.kind(), ErrorKind::DeadlineExceeded, "{late}");
     assert_eq!(counters(&db, PATIENCE).await.expect("the rows are free"), (0, 0));
 }

@@ -1,7 +1,7 @@
 //! Tests what an error tells a program: the table and column involved, and whether a retry can
 //! help.
 
-use client::{Database, ErrorKind, Mutation, MutationKind, SqlError, Transaction, Value, params};
+use client::{Database, Error, ErrorKind, Mutation, MutationKind, Transaction, Value, params};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,13 +40,13 @@ fn removal(shelf: &str) -> Mutation {
     Mutation::new(MutationKind::Delete, "shelves", &["id"], vec![shelf.into()])
 }
 
-async fn refused(db: &Database, mutation: Mutation) -> SqlError {
+async fn refused(db: &Database, mutation: Mutation) -> Error {
     db.apply(vec![mutation]).await.expect_err("the mutation is refused")
 }
 
 #[track_caller]
-fn assert_names(error: &SqlError, kind: ErrorKind, table: Option<&str>, column: Option<&str>) {
-    assert_eq!((error.kind, error.table(), error.column()), (kind, table, column), "{error}");
+fn assert_names(error: &Error, kind: ErrorKind, table: Option<&str>, column: Option<&str>) {
+    assert_eq!((error.kind(), error.table(), error.column()), (kind, table, column), "{error}");
     assert!(!error.is_retryable(), "{error}");
 }
 
@@ -109,7 +109,7 @@ pub async fn errors_of_rows_name_their_table(db: Arc<Database>) {
 
 /// Reads seat 1 and then inserts it. The read makes any wait for the lock happen before the commit
 /// begins.
-async fn take_seat(txn: Transaction) -> Result<u64, SqlError> {
+async fn take_seat(txn: Transaction) -> Result<u64, Error> {
     txn.read("seats", &[Value::Int64(1)]).await?;
     txn.execute("INSERT INTO seats (id) VALUES (1)", &params! {}).await
 }

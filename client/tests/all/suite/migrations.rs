@@ -1,6 +1,6 @@
 //! Folders of numbered files.
 
-use client::prelude::*;
+use client::api::*;
 use std::fs;
 use std::sync::Arc;
 

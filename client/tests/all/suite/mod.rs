@@ -10,6 +10,7 @@
 mod api;
 mod calls;
 mod cancelled;
+mod digits;
 mod errors;
 mod migrations;
 mod mutations;
@@ -74,6 +75,8 @@ suite! {
     cancelled::a_lock_that_is_left_is_noticed,
     cancelled::a_closure_that_panics_leaves_no_locks,
     cancelled::a_closure_that_never_ends_leaves_no_locks,
+    digits::a_numeric_refuses_a_tenth_digit,
+    digits::a_numeric_of_postgres_keeps_all_digits,
     errors::errors_of_statements_name_table_and_column,
     errors::errors_of_rows_name_their_table,
     errors::a_retryable_call_succeeds_later,
@@ -82,7 +85,9 @@ suite! {
     mutations::each_group_of_a_batch_commits_on_its_own,
     nanos::a_row_that_is_written_back_keeps_its_key,
     nanos::every_typed_call_reads_nanoseconds,
-    nanos::other_types_are_cut_to_microseconds,
+    nanos::values_and_documents_keep_nanoseconds,
+    nanos::a_date_time_is_an_exact_key,
+    nanos::a_column_with_microseconds_cuts_a_date_time,
     rows::rows_become_types_of_the_program,
     rows::arrays_of_structs_are_rows,
     rows::tuples_are_keys,

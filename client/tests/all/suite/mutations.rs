@@ -1,6 +1,7 @@
 //! Tests for range deletes, and for mutation groups that commit independently.
 
-use client::{Database, ErrorKind, Mutation, MutationKind, SqlError, Typed, Value};
+use client::api::Queries;
+use client::{Database, Error, ErrorKind, Mutation, MutationKind, Value};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -17,9 +18,7 @@ fn day(d: i64) -> Mutation {
 }
 
 async fn numbers(db: &Arc<Database>, sql: &str) -> Vec<i64> {
-    let found = db.session().execute(sql).await.expect("it runs");
-    let rows: Vec<(i64,)> = found.all().await.expect("numbers");
-    rows.into_iter().map(|(number,)| number).collect()
+    db.query_all(sql).await.expect("numbers")
 }
 
 /// Creates days 1 to 5, each with slots 1 to 3.
@@ -41,7 +40,7 @@ pub async fn ranges_and_prefixes_are_deleted(db: Arc<Database>) {
     let deleted = db.run(|txn| async move {
         txn.buffer(day(6)).await?;
         let after_four = (Bound::Excluded(key(&[4])), Bound::Unbounded);
-        Ok::<_, SqlError>([
+        Ok::<_, Error>([
             txn.delete_range("slots", ..key(&[2])).await?,
             txn.delete_prefix("slots", &key(&[2])).await?,
             txn.delete_range("slots", key(&[3, 3])..key(&[3, 1])).await?,
@@ -68,14 +67,14 @@ pub async fn a_refused_range_deletes_nothing(db: Arc<Database>) {
             txn.delete_prefix("days", &[Value::Bool(true)]).await,
             txn.delete_prefix("weeks", &[]).await,
         ];
-        Ok::<_, SqlError>(errors)
+        Ok::<_, Error>(errors)
     });
     let (errors, _) = refused.await.expect("the transaction continues");
     let [children, long, wrong, unknown] = errors.map(|error| error.expect_err("it is refused"));
-    assert_eq!(children.kind, ErrorKind::ChildrenExist, "{children}");
-    assert_eq!(long.message, "wrong number of key parts: expected 1, found 2");
-    assert_eq!((wrong.kind, wrong.column()), (ErrorKind::Type, Some("d")), "{wrong}");
-    assert_eq!(unknown.kind, ErrorKind::UnknownTable, "{unknown}");
+    assert_eq!(children.kind(), ErrorKind::ChildrenExist, "{children}");
+    assert_eq!(long.message(), "wrong number of key parts: expected 1, found 2");
+    assert_eq!((wrong.kind(), wrong.column()), (ErrorKind::Type, Some("d")), "{wrong}");
+    assert_eq!(unknown.kind(), ErrorKind::UnknownTable, "{unknown}");
     assert_eq!(numbers(&db, "SELECT d FROM days ORDER BY d").await, [1, 2, 3, 4, 5]);
 }
 
@@ -84,7 +83,7 @@ pub async fn each_group_of_a_batch_commits_on_its_own(db: Arc<Database>) {
     let groups = vec![vec![day(1), day(2)], vec![day(3), day(1)], vec![day(4)]];
     let results = db.batch_write(groups).await;
     let [Ok(first), Err(second), Ok(third)] = &results[..] else { panic!("{results:?}") };
-    assert_eq!(second.kind, ErrorKind::AlreadyExists, "{second}");
+    assert_eq!(second.kind(), ErrorKind::AlreadyExists, "{second}");
     assert!(first.timestamp < third.timestamp);
     assert_eq!(numbers(&db, "SELECT d FROM days ORDER BY d").await, [1, 2, 4]);
     assert!(db.batch_write(Vec::new()).await.is_empty());

@@ -1,8 +1,8 @@
 //! Timestamps with nanoseconds in typed rows.
 
-use client::prelude::*;
-use client::types::{DateTime, NanoTimestamp, Utc};
-use client::{Error, Value};
+use client::Value;
+use client::api::*;
+use client::types::{DateTime, Utc};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -60,7 +60,7 @@ pub async fn every_typed_call_reads_nanoseconds(db: Arc<Database>) {
     let found: [Photo; 6] = [
         locked.await.unwrap().0,
         reads.query_optional(ALL).await.unwrap().unwrap(),
-        db.session().execute(ALL).await.unwrap().first().await.unwrap().unwrap(),
+        db.session().query_one(ALL).await.unwrap(),
         db.query_one::<Record>(ALL).await.unwrap().deserialize().unwrap(),
         nested.rows(0).unwrap().remove(0),
         db.query_one("DELETE FROM photos WHERE true THEN RETURN *").await.unwrap(),
@@ -71,17 +71,54 @@ pub async fn every_typed_call_reads_nanoseconds(db: Arc<Database>) {
     assert_eq!(echoed.to_string(), TAKEN);
 }
 
-pub async fn other_types_are_cut_to_microseconds(db: Arc<Database>) {
+pub async fn values_and_documents_keep_nanoseconds(db: Arc<Database>) {
     let taken = stored_photo(&db).await.taken;
-    let cut = vec![Value::Timestamp(-2), Value::Array(vec![Value::Null, Value::Timestamp(-2)])];
+    let exact = Value::timestamp_with_nanos(-2, 42);
+    let row = vec![exact.clone(), Value::Array(vec![Value::Null, exact])];
     let record: Record = db.query_one(ALL).await.unwrap();
-    assert_eq!(record.get::<DateTime<Utc>>(0).ok(), DateTime::from_timestamp_micros(-2));
-    assert_eq!(record.get::<Value>(1).unwrap(), cut[1]);
     let document: serde_json::Value = record.deserialize().unwrap();
-    assert_eq!(document["taken"], "1969-12-31T23:59:59.999998Z");
-    assert_eq!(record.into_values(), cut);
-    assert_eq!(db.session().execute(ALL).await.unwrap().collect().await.unwrap()[0], cut);
-    let reads = db.read_only(TimestampBound::Strong).await.unwrap();
-    assert_eq!(reads.read("photos", &[taken.into()]).await.unwrap(), Some(cut));
-    assert_eq!(db.get::<Photo>("photos", DateTime::<Utc>::from(taken)).await.unwrap(), None);
+    assert_eq!(document["taken"], TAKEN);
+    assert_eq!(record.into_values(), row);
+    assert_eq!(db.session().execute(ALL).await.unwrap().collect().await.unwrap()[0], row);
+    let reads = db.snapshot(TimestampBound::Strong).await.unwrap();
+    assert_eq!(reads.read("photos", &[taken.into()]).await.unwrap(), Some(row));
+}
+
+#[derive(Debug, PartialEq, FromRow, ToRow)]
+struct Event {
+    at: DateTime<Utc>,
+    n: i64,
+}
+
+pub async fn a_date_time_is_an_exact_key(db: Arc<Database>) {
+    let script = "CREATE TABLE events (`at` TIMESTAMP, n INT64) PRIMARY KEY (`at`);
+        INSERT INTO events VALUES (TIMESTAMP '2024-01-01 00:00:00.000000001', 1)";
+    db.run_script(script).await.unwrap();
+    let read: Event = db.query_one("SELECT * FROM events").await.unwrap();
+    assert_eq!(db.get("events", read.at).await.unwrap().as_ref(), Some(&read));
+
+    db.upsert("events", [Event { n: 2, ..read }]).await.unwrap();
+    let numbers = "SELECT n FROM events ORDER BY `at`";
+    assert_eq!(db.query_all::<i64>(numbers).await.unwrap(), [2]);
+
+    let next = Event { at: read.at + chrono::TimeDelta::nanoseconds(1), n: 3 };
+    db.insert("events", [next]).await.unwrap();
+    assert_eq!(db.query_all::<i64>(numbers).await.unwrap(), [2, 3]);
+}
+
+pub async fn a_column_with_microseconds_cuts_a_date_time(main: Arc<Database>) {
+    let db = main.databases().create_postgres("micros").await.unwrap();
+    db.exec("CREATE TABLE events (at timestamptz PRIMARY KEY, n bigint)").await.unwrap();
+    let at = DateTime::from_timestamp_nanos;
+    db.insert("events", [Event { at: at(1_999), n: 1 }]).await.unwrap();
+    let insert = "INSERT INTO events VALUES ($1, 2)";
+    db.exec((insert, params! { "p1" => at(5_999) })).await.unwrap();
+    for (written, stored, n) in [(1_999, 1_000, 1), (5_999, 5_000, 2)] {
+        let expected = Some(Event { at: at(stored), n });
+        assert_eq!(db.get("events", at(written)).await.unwrap(), expected);
+        let select = ("SELECT * FROM events WHERE at = $1", params! { "p1" => at(written) });
+        assert_eq!(db.query_optional(select).await.unwrap(), expected);
+        db.delete("events", [at(written)]).await.unwrap();
+    }
+    assert_eq!(db.query_scalar::<i64>("SELECT count(*) FROM events").await.unwrap(), 0);
 }

@@ -1,6 +1,7 @@
 //! Typed rows: structs, tuples, `serde` and streams.
 
-use client::{Database, ErrorKind, FromRow, Record, SqlError, Typed, params};
+use client::api::{Queries, Streams};
+use client::{Database, Error, ErrorKind, FromRow, Record, params};
 use futures::TryStreamExt;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -31,10 +32,10 @@ struct Keyed<T> {
 /// Stands in for the `client` crate under another name. It has its own `FromRow`, so that the test
 /// fails if the macro implements `client::FromRow` instead.
 mod renamed {
-    pub use client::{Record, SqlError};
+    pub use client::{Error, Record};
 
     pub trait FromRow: Sized {
-        fn from_row(row: &Record) -> Result<Self, SqlError>;
+        fn from_row(row: &Record) -> Result<Self, Error>;
     }
 }
 
@@ -56,7 +57,7 @@ async fn create_items(db: &Arc<Database>) {
     db.session().execute(SCHEMA).await.expect("a table");
     let made = chrono::NaiveDate::from_ymd_opt(2024, 2, 29).expect("a date");
     let values = params! {
-        "id" => 7, "name" => "tea", "price" => client::decimal("2.50").expect("a number"),
+        "id" => 7, "name" => "tea", "price" => "2.50".parse::<client::types::BigDecimal>().expect("a number"),
         "tags" => vec!["hot".to_owned(), "green".to_owned()], "made" => made,
         "doc" => serde_json::json!({"sizes": [1, 2]}),
     };
@@ -65,11 +66,8 @@ async fn create_items(db: &Arc<Database>) {
     db.session().execute_with(insert, &values).await.expect("a row");
 }
 
-async fn rows<T: FromRow + Send + 'static>(
-    db: &Arc<Database>,
-    sql: &str,
-) -> Result<Vec<T>, SqlError> {
-    db.session().execute(sql).await?.all().await
+async fn rows<T: FromRow + Send + 'static>(db: &Arc<Database>, sql: &str) -> Result<Vec<T>, Error> {
+    db.query_all(sql).await
 }
 
 pub async fn rows_become_types_of_the_program(db: Arc<Database>) {
@@ -86,8 +84,8 @@ pub async fn rows_become_types_of_the_program(db: Arc<Database>) {
     let doc = BTreeMap::from([("sizes".to_owned(), vec![1, 2])]);
     assert_eq!(document, Document { id: 7, name: Some("tea".into()), price: "2.5".into(), doc });
     let many = "SELECT n FROM UNNEST(GENERATE_ARRAY(1, 20000)) AS n";
-    let result = db.session().execute(many).await.expect("rows");
-    let sum = result.stream::<(i64,)>().try_fold(0, |sum, (n,)| async move { Ok(sum + n) }).await;
+    let result = db.query_stream::<(i64,)>(many).await.expect("rows");
+    let sum = result.try_fold(0, |sum, (n,)| async move { Ok(sum + n) }).await;
     assert_eq!(sum.expect("rows"), 200_010_000);
 }
 
@@ -122,12 +120,12 @@ pub async fn arrays_of_structs_are_rows(db: Arc<Database>) {
     assert_eq!(documents["orders"], serde_json::json!([{"id": 1, "total": 2.5}]));
     let refused = found[0].rows::<Order>("n").expect_err("it has no rows");
     assert_eq!(
-        refused.message,
-        "column `n` has a value of type INT64 that is no alloc::vec::Vec<tables::released::value::Value>"
+        refused.message(),
+        "column `n` has a value of type INT64 that is no alloc::vec::Vec<meridian_relational::value::values::Value>"
     );
     let refused = rows::<Customer>(&db, "SELECT 'Bob' AS name, [1] AS orders").await;
     let refused = refused.expect_err("numbers are no rows");
-    assert_eq!(refused.message, "an element of column `orders` is no STRUCT");
+    assert_eq!(refused.message(), "an element of column `orders` is no STRUCT");
 }
 
 pub async fn tuples_are_keys(db: Arc<Database>) {
@@ -138,8 +136,7 @@ pub async fn tuples_are_keys(db: Arc<Database>) {
         ("SELECT id FROM items WHERE (id, name) NOT IN UNNEST(@keys)", vec![]),
         ("SELECT id FROM items WHERE (id, 'tea') = @keys[OFFSET(0)]", vec![7]),
     ] {
-        let result = db.session().execute_with(sql, &keys).await.expect(sql);
-        let found: Vec<(i64,)> = result.all().await.expect(sql);
+        let found: Vec<(i64,)> = db.query_all((sql, &keys)).await.expect(sql);
         assert_eq!(found.into_iter().map(|(id,)| id).collect::<Vec<i64>>(), expected, "{sql}");
     }
 }
@@ -148,22 +145,22 @@ pub async fn a_wrong_type_names_the_column(db: Arc<Database>) {
     create_items(&db).await;
     let refused = rows::<Item>(&db, "SELECT 'x' AS id, name, tags, made FROM items").await;
     let refused = refused.expect_err("a text is no number");
-    assert_eq!(refused.kind, ErrorKind::Type);
-    assert_eq!(refused.message, "column `id` has a value of type STRING(MAX) that is no u32");
+    assert_eq!(refused.kind(), ErrorKind::Type);
+    assert_eq!(refused.message(), "column `id` has a value of type STRING(MAX) that is no u32");
     let refused = rows::<(i64,)>(&db, "SELECT CAST(NULL AS INT64)").await;
     let refused = refused.expect_err("NULL is no number");
-    assert_eq!(refused.hint.as_deref(), Some("read it as Option<i64>"));
+    assert_eq!(refused.hint(), Some("read it as Option<i64>"));
     let refused = rows::<Item>(&db, "SELECT id FROM items").await.expect_err("no name");
-    assert_eq!(refused.kind, ErrorKind::UnknownColumn);
+    assert_eq!(refused.kind(), ErrorKind::UnknownColumn);
 }
 
 pub async fn two_columns_with_one_name_are_refused(db: Arc<Database>) {
     create_items(&db).await;
     let join = "SELECT * FROM items AS a JOIN items AS b ON a.id = b.id";
     let refused = rows::<Keyed<i64>>(&db, join).await.expect_err("two columns");
-    assert_eq!(refused.kind, ErrorKind::UnknownColumn);
-    assert_eq!(refused.message, "two columns are named `id`");
-    assert_eq!(refused.hint.as_deref(), Some("rename one with AS"));
+    assert_eq!(refused.kind(), ErrorKind::UnknownColumn);
+    assert_eq!(refused.message(), "two columns are named `id`");
+    assert_eq!(refused.hint(), Some("rename one with AS"));
     let found: Vec<Record> = rows(&db, join).await.expect("one row");
     assert!(found[0].has("ID") && !found[0].has("other"));
     assert_eq!(found[0].get::<i64>(0), Ok(7));
@@ -204,6 +201,6 @@ pub async fn a_document_that_is_too_deep_is_refused(db: Arc<Database>) {
         "UPDATE items SET doc = @doc WHERE id > 0",
     ] {
         let refused = db.session().execute_with(sql, &values).await;
-        assert_eq!(refused.err().map(|error| error.kind), Some(ErrorKind::Type), "{sql}");
+        assert_eq!(refused.err().map(|error| error.kind()), Some(ErrorKind::Type), "{sql}");
     }
 }

@@ -1,9 +1,10 @@
 //! Tests for transactions in closures and sessions, for mutations, and for reads at past
 //! timestamps.
 
+use client::api::Queries;
 use client::{
-    Database, ErrorKind, Mutation, MutationKind, SessionToken, SqlError, TimestampBound,
-    Transaction, TransactionOptions, Typed, Value, params,
+    Database, Error, ErrorKind, Mutation, MutationKind, SessionToken, TimestampBound, Transaction,
+    TransactionOptions, Value, params,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,15 +22,14 @@ async fn create_accounts(db: &Arc<Database>) {
 }
 
 /// Adds one unit to every account.
-async fn add(txn: Transaction) -> Result<u64, SqlError> {
+async fn add(txn: Transaction) -> Result<u64, Error> {
     txn.execute("UPDATE accounts SET units = units + 1 WHERE true", &params! {}).await
 }
 
 /// The sum of all accounts.
 async fn sum(db: &Database, bound: TimestampBound) -> i64 {
     let read = db.read_only(bound).await.expect("a good bound");
-    let found = read.query("SELECT SUM(units) FROM accounts", &params! {}).await.expect("it runs");
-    found.first::<(i64,)>().await.expect("it is read").expect("one row").0
+    read.query_scalar("SELECT SUM(units) FROM accounts").await.expect("one row")
 }
 
 pub async fn a_transaction_commits_all_or_nothing(db: Arc<Database>) {
@@ -39,14 +39,13 @@ pub async fn a_transaction_commits_all_or_nothing(db: Arc<Database>) {
         txn.execute(change, &params! { "by" => 7, "id" => 0 }).await?;
         txn.execute("INSERT INTO accounts (id, units) VALUES (0, 0)", &params! {}).await
     });
-    assert_eq!(failed.await.expect_err("the row exists").kind, ErrorKind::AlreadyExists);
+    assert_eq!(failed.await.expect_err("the row exists").kind(), ErrorKind::AlreadyExists);
     assert_eq!(sum(&db, TimestampBound::Strong).await, 0);
 
     let moved = db.run(|txn| async move {
         txn.execute(change, &params! { "by" => 10, "id" => 0 }).await?;
         txn.execute(change, &params! { "by" => -3, "id" => 1 }).await?;
-        let found = txn.query("SELECT SUM(units) FROM accounts", &params! {}).await?;
-        found.first::<(i64,)>().await
+        txn.query_optional::<(i64,)>("SELECT SUM(units) FROM accounts").await
     });
     let (own, receipt) = moved.await.expect("it commits");
     assert_eq!(own, Some((7,)), "a transaction reads its own writes");
@@ -99,8 +98,8 @@ pub async fn a_session_has_transactions(db: Arc<Database>) {
         for sql in ["BEGIN", "DELETE FROM accounts WHERE id = 3", end] {
             session.execute(sql).await.unwrap_or_else(|error| panic!("{}", error.render(sql)));
         }
-        let found = db.session().execute("SELECT COUNT(*) FROM accounts").await.expect("it runs");
-        assert_eq!(found.first::<(i64,)>().await.expect("one row"), Some((left,)), "{end}");
+        let found = db.query_optional::<(i64,)>("SELECT COUNT(*) FROM accounts").await;
+        assert_eq!(found.expect("one row"), Some((left,)), "{end}");
     }
 }
 
@@ -113,7 +112,7 @@ pub async fn mutations_are_applied_together(db: Arc<Database>) {
         values: vec![Value::Int64(id), Value::Int64(1)],
     };
     let refused = db.apply(vec![insert(8), insert(4)]).await.expect_err("account 4 exists");
-    assert_eq!(refused.kind, ErrorKind::AlreadyExists, "{refused}");
+    assert_eq!(refused.kind(), ErrorKind::AlreadyExists, "{refused}");
     assert_eq!(sum(&db, TimestampBound::Strong).await, 0);
     db.apply(vec![insert(8), insert(9)]).await.expect("both are new");
     assert_eq!(sum(&db, TimestampBound::Strong).await, 2);
@@ -134,10 +133,10 @@ pub async fn a_deadline_ends_the_wait_for_a_lock(db: Arc<Database>) {
             Err(error) => Err(error),
         };
         match committed {
-            Err(error) => assert_eq!(error.kind, ErrorKind::Aborted, "{error}"),
+            Err(error) => assert_eq!(error.kind(), ErrorKind::Aborted, "{error}"),
             Ok(_) => {
                 let late = late.expect_err("the locks are not free");
-                assert_eq!(late.kind, ErrorKind::DeadlineExceeded, "{late}");
+                assert_eq!(late.kind(), ErrorKind::DeadlineExceeded, "{late}");
                 let after = sum(&db, TimestampBound::Strong).await;
                 return assert_eq!(after, before + ACCOUNTS, "only one has committed");
             }
@@ -151,8 +150,8 @@ pub async fn a_commit_delay_has_a_limit(db: Arc<Database>) {
     let within = |ms| db.transaction().max_commit_delay(Duration::from_millis(ms));
     within(500).run(add).await.expect("it commits");
     let refused = within(501).run(add).await.expect_err("the delay is too long");
-    assert_eq!(refused.kind, ErrorKind::Limit);
-    assert_eq!(refused.message, "max_commit_delay is 501ms; the limit is 500ms");
+    assert_eq!(refused.kind(), ErrorKind::Limit);
+    assert_eq!(refused.message(), "max_commit_delay is 501ms; the limit is 500ms");
     assert_eq!(sum(&db, TimestampBound::Strong).await, ACCOUNTS, "only one has committed");
 }
 
@@ -160,13 +159,13 @@ pub async fn a_tag_is_shown_in_system_tables(db: Arc<Database>) {
     let order = db.transaction().tag("order").timeout(Duration::from_secs(60));
     let shown = order.run(|txn| async move {
         let tags = "SELECT TRANSACTION_TAG FROM SPANNER_SYS.ACTIVE_TRANSACTIONS";
-        txn.query(tags, &params! {}).await?.first::<(Option<String>,)>().await
+        txn.query_optional::<(Option<String>,)>(tags).await
     });
     let (shown, _) = shown.await.expect("it commits");
     assert_eq!(shown, Some((Some("order".to_owned()),)));
 
-    let page = db.transaction().tag("page").read_only(TimestampBound::Strong).await;
+    let page = db.transaction().tag("page").snapshot(TimestampBound::Strong).await;
     let tags = "SELECT REQUEST_TAG FROM SPANNER_SYS.OLDEST_ACTIVE_QUERIES";
-    let found = page.expect("it begins").query(tags, &params! {}).await.expect("it runs");
-    assert_eq!(found.first::<(String,)>().await.expect("a row"), Some(("page".to_owned(),)));
+    let found = page.expect("it begins").query_optional::<(String,)>(tags).await;
+    assert_eq!(found.expect("a row"), Some(("page".to_owned(),)));
 }

@@ -20,7 +20,6 @@ mod notes;
 mod port;
 mod rows;
 
-pub use crate::released::NamedCatalog;
 pub use port::Port;
 #[doc(hidden)]
 pub use rows::DatabaseCatalog;

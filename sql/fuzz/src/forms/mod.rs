@@ -86,7 +86,7 @@ impl fmt::Display for Failure {
                     writeln!(f, "  read      {read} rows")?;
                 }
                 Ok((lines, _)) => writeln!(f, "  answered  [{}]", lines.join("; "))?,
-                Err(error) => writeln!(f, "  failed    {:?}: {error}", error.kind)?,
+                Err(error) => writeln!(f, "  failed    {:?}: {error}", error.kind())?,
             }
         }
         let inserts = inserts(&mut Random::new(self.seed));
@@ -157,7 +157,7 @@ async fn outcome(session: &mut Session, statement: String) -> Outcome {
     let measure = async |session: &mut Session| {
         let snapshot = session.database().read_only(TimestampBound::Strong).await?;
         let result = snapshot.profile(&statement, &sql::Params::new()).await?;
-        let missing = || tables::SqlError::internal("a query has no profile");
+        let missing = || tables::Error::internal("a query has no profile");
         let profile = result.profile().ok_or_else(missing)?;
         let rows = result.collect().await?;
         Ok((lines_in_order(&rows), profile.rows_read()))
@@ -169,12 +169,12 @@ async fn outcome(session: &mut Session, statement: String) -> Outcome {
 /// Like [`outcome`], on a variant of the engine, and without a count of rows.
 async fn answer(session: &mut Session, variant: Variant, text: &str, is_change: bool) -> Outcome {
     let statement = format!("{}{text}", variant.label());
-    let before = std::mem::replace(&mut session.begin().settings, variant.settings());
+    let before = std::mem::replace(&mut session.settings, variant.settings());
     let run = async |session: &mut Session| {
         if is_change { effect(session, &statement).await } else { lines(session, &statement).await }
     };
     let result = patiently(session, run).await.map(|lines| (lines, 0));
-    session.begin().settings = before;
+    session.settings = before;
     Outcome { statement, result }
 }
 

@@ -114,8 +114,8 @@ impl Sorted {
 fn ascending(one: &Value, other: &Value) -> Ordering {
     match (one, other) {
         (Value::Bool(one), Value::Bool(other)) => one.cmp(other),
-        (Value::Int64(one), Value::Int64(other))
-        | (Value::Timestamp(one), Value::Timestamp(other)) => one.cmp(other),
+        (Value::Int64(one), Value::Int64(other)) => one.cmp(other),
+        (Value::Timestamp(one), Value::Timestamp(other)) => one.cmp(other),
         (Value::Date(one), Value::Date(other)) => one.cmp(other),
         (Value::Numeric(one), Value::Numeric(other)) => one.cmp(other),
         (Value::String(one), Value::String(other)) => one.cmp(other),

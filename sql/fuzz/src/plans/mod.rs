@@ -15,8 +15,8 @@ pub use trips::trips;
 
 use super::random::Random;
 
-use sql::live::execute::{Database, Databases};
-use sql::live::postgres::{Connection, Start, Transcript};
+use sql::execute::{Database, Databases};
+use sql::postgres::{Connection, Start, Transcript};
 use statement::Statement;
 use std::collections::BTreeSet;
 use std::fmt;

@@ -3,7 +3,7 @@
 use super::{Checked, LEVELS, SMALL_ROWS, Site, schema};
 use crate::random::Random;
 use engine::Settings;
-use sql::live::execute::Databases;
+use sql::execute::Databases;
 use std::sync::Arc;
 
 /// Each statement works on the first `#` rows of `t0`. Each of them has one row in `t1`, and that

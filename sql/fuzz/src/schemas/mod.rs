@@ -23,15 +23,15 @@ pub use process::{Connect, Wrap};
 use super::Summary;
 use generate::Generator;
 use process::Process;
-use relational::catalog::store;
-use relational::{Error, ErrorKind, Result};
 use reload::reload;
-use sql::live::execute::{Database, Databases};
-use sql::live::internal::Ddl;
-use sql::live::internal::run_batch_once;
+use sql::execute::{Database, Databases};
+use sql::internal::Ddl;
+use sql::internal::run_batch_once;
 use state::{declared, describe};
 use std::fmt;
 use std::sync::Arc;
+use tables::catalog::store;
+use tables::{Error, ErrorKind, Result};
 use txn::client::TimestampBound;
 
 /// A batch has at most this many statements.

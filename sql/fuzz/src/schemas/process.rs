@@ -4,7 +4,7 @@ use futures::future::pending;
 use proto::NodeId;
 use proto::operation::Call;
 use proto::request::{Reply, ReplyBody};
-use sql::live::execute::Databases;
+use sql::execute::Databases;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::Notify;

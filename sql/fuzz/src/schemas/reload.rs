@@ -1,9 +1,9 @@
 //! Loads the dump of a database into an empty one.
 
-use relational::catalog::Table;
-use relational::{Error, Result, Row};
-use sql::live::execute::{Database, Mutation, MutationKind, ReadOnlyTransaction};
+use sql::execute::{Database, Mutation, MutationKind, ReadOnlyTransaction};
 use std::sync::Arc;
+use tables::catalog::Table;
+use tables::{Error, Result, Row};
 use txn::client::TimestampBound;
 
 /// Runs the statements of `meridian dump` in `copy`, and inserts the rows between them.

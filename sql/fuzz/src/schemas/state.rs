@@ -1,12 +1,12 @@
 //! Everything that users can see of a database, as lines of text.
 
 use super::generate::NUMBERED;
-use relational::catalog::{Statements, Table};
-use relational::internal::is_idle;
-use relational::{Result, Value};
-use sql::live::execute::{Database, Session};
+use sql::execute::{Database, Session};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::catalog::{Statements, Table};
+use tables::internal::is_idle;
+use tables::{Result, Value};
 
 /// The pause between two looks at unfinished work, and the number of looks.
 const LOOK_EVERY: Duration = Duration::from_millis(2);

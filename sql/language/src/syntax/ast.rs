@@ -100,7 +100,7 @@ pub enum Show {
 }
 
 /// A statement about a session's transaction or variables.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub enum SessionCommand {
     Begin(Characteristics),
     Commit,
@@ -187,7 +187,7 @@ pub enum DatabaseCommand {
 }
 
 /// A statement about where keys are stored, or about options.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub enum PlacementCommand {
     Move(Move),
     SetOptions(SetOptions),

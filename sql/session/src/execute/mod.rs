@@ -7,6 +7,7 @@
 //! placement       the groups of keys: MOVE, ALTER … SET OPTIONS, placements
 //! ```
 
+mod arguments;
 pub mod database;
 pub mod databases;
 pub(crate) mod ddl;

@@ -49,7 +49,8 @@ impl Prepared {
     }
 
     /// Converts values to their declared types, and returns them with the statement to run.
-    pub fn bind<'p>(&self, mut params: Cow<'p, Params>) -> Result<(Arc<Parsed>, Cow<'p, Params>)> {
+    pub fn with_arguments<'p>(&self, params: &'p Params) -> Result<(Arc<Parsed>, Cow<'p, Params>)> {
+        let mut params = self.parsed.arguments(params)?;
         for Field { name, data_type, .. } in &self.declared {
             if let Some(value) = params.to_mut().get_mut(name) {
                 let converted = std::mem::replace(value, Value::Null).coerce(data_type);
@@ -195,7 +196,7 @@ impl Session {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
+            let (parsed, params) = statement.with_arguments(params)?;
             self.run_parsed(&parsed, &params).await
         })
     }
@@ -218,7 +219,7 @@ impl Transaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
+            let (parsed, params) = statement.with_arguments(params)?;
             self.run_parsed(&parsed, &params).await
         })
     }
@@ -241,7 +242,7 @@ impl ReadOnlyTransaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
+            let (parsed, params) = statement.with_arguments(params)?;
             self.run_parsed(&parsed, &params).await
         })
     }

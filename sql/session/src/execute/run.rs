@@ -154,7 +154,7 @@ impl TransactionBuilder<'_> {
     ///
     /// # Errors
     /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
-    pub async fn read_only(self, bound: TimestampBound) -> Result<ReadOnlyTransaction> {
+    pub async fn snapshot(self, bound: TimestampBound) -> Result<ReadOnlyTransaction> {
         let transaction = self.database.begin_read_only_with(bound, self.options).await?;
         transaction.settle().await?;
         Ok(transaction.with_request_tag(self.tag.as_deref()))

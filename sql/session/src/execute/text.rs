@@ -30,7 +30,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.database().parse(sql)?;
-            self.run_parsed(&parsed, params).await
+            self.run_parsed(&parsed, &*parsed.arguments(params)?).await
         })
     }
 }
@@ -47,7 +47,7 @@ impl Transaction {
             if !parsed.is_dml() {
                 return Err(Error::unsupported("execute() accepts only INSERT, UPDATE and DELETE"));
             }
-            Ok(self.run_any(&parsed, params).await?.affected.unwrap_or(0))
+            Ok(self.run_any(&parsed, &*parsed.arguments(params)?).await?.affected.unwrap_or(0))
         })
     }
 
@@ -64,7 +64,7 @@ impl Transaction {
         Box::pin(async move {
             let parsed = self.parse(sql)?;
             parsed.check_query()?;
-            self.run_any(&parsed, params).await
+            self.run_any(&parsed, &*parsed.arguments(params)?).await
         })
     }
 
@@ -81,7 +81,7 @@ impl Transaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?;
-            self.run_parsed(&parsed, params).await
+            self.run_parsed(&parsed, &*parsed.arguments(params)?).await
         })
     }
 
@@ -97,7 +97,7 @@ impl Transaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?.profiled()?;
-            self.run_parsed(&parsed, params).await
+            self.run_parsed(&parsed, &*parsed.arguments(params)?).await
         })
     }
 }
@@ -115,7 +115,7 @@ impl ReadOnlyTransaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?;
-            self.run_parsed(&parsed, params).await
+            self.run_parsed(&parsed, &*parsed.arguments(params)?).await
         })
     }
 
@@ -131,7 +131,7 @@ impl ReadOnlyTransaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?.profiled()?;
-            self.run_parsed(&parsed, params).await
+            self.run_parsed(&parsed, &*parsed.arguments(params)?).await
         })
     }
 }
@@ -164,7 +164,7 @@ impl Database {
     ) -> BoxFuture<'a, Result<Vec<Field>>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?;
-            self.result_columns(&parsed, params).await
+            self.result_columns(&parsed, &*parsed.arguments(params)?).await
         })
     }
 
@@ -184,7 +184,7 @@ impl Database {
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?;
-            self.run_partitioned(&parsed, params).await
+            self.run_partitioned(&parsed, &*parsed.arguments(params)?).await
         })
     }
 }

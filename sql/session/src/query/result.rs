@@ -286,7 +286,7 @@ impl ResultSet {
         }
     }
 
-    /// Like [`collect`](Self::collect), but an error has its code and its subject.
+    /// Returns all rows. Intended for small results.
     pub async fn collect(mut self) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
         while let Some(batch) = self.next_batch().await? {

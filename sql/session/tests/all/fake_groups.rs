@@ -91,10 +91,3 @@ pub async fn assert_answers(session: &mut Session, expected: &[(&str, &str)]) {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
-
-/// A session in a new database, as the fuzzers take it.
-pub async fn session_for_fuzzers() -> released::Session {
-    let database: Arc<released::Database> =
-        released_tables::convert::Release::release(database().await.1);
-    database.session()
-}

@@ -1,6 +1,7 @@
 //! Keywords that are not reserved, as names in statements.
 
-use released::parse::parse;
+use language::googlesql::parse::parse;
+use language::syntax::{Ast, Dml, SchemaCommand};
 use sqlparser::keywords::ALL_KEYWORDS;
 use std::collections::BTreeMap;
 
@@ -17,6 +18,16 @@ const RESERVED: &str = "ALL AND ANY ARRAY AS ASC ASSERT_ROWS_MODIFIED AT BETWEEN
 /// their table.
 const CALLS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
 
+fn tree_text(statement: Ast) -> String {
+    match statement {
+        Ast::Query(query) => format!("{query:?}"),
+        Ast::Dml(Dml::Insert(insert), _) => format!("{insert:?}"),
+        Ast::Dml(Dml::Update(update), _) => format!("{update:?}"),
+        Ast::Schema(SchemaCommand::Change(change)) => format!("{change:?}"),
+        _ => "another kind of statement".into(),
+    }
+}
+
 #[test]
 fn words_that_are_not_reserved_parse_as_names() {
     let statements = [
@@ -30,7 +41,7 @@ fn words_that_are_not_reserved_parse_as_names() {
     let words: Vec<String> = words.map(|word| word.to_lowercase()).collect();
     let mut wrong = Vec::new();
     for statement in statements {
-        let tree = |name: &str| parse(&statement.replace('?', name)).map(|of| format!("{of:?}"));
+        let tree = |name: &str| parse(&statement.replace('?', name)).map(tree_text);
         // A keyword used as a name must produce the same syntax tree as an ordinary name. The
         // ordinary name is chosen to have the same length, so that the positions match too.
         let mut plain_trees = BTreeMap::new();

@@ -7,7 +7,6 @@ use fuzz::random::Random;
 use fuzz::routes::Routes;
 use fuzz::texts::{Sandbox, TEXTS};
 use fuzz::trial::Fault;
-use released_tables::convert::Release;
 use std::time::Duration;
 use tokio::runtime::Builder;
 
@@ -20,7 +19,7 @@ const ALLOCATIONS_MAX: u64 = 1_000_000;
 /// Has no time limit, which a busy machine could exceed.
 async fn sandbox() -> Sandbox {
     let (_, database) = database().await;
-    Sandbox::new(database.databases().clone().release(), Box::new(|_| ()), Duration::MAX)
+    Sandbox::new(database.databases().clone(), Box::new(|_| ()), Duration::MAX)
 }
 
 /// Without valid examples, the checker would test little more than the parser.
@@ -86,9 +85,8 @@ fn a_name_with_very_many_parts_is_refused_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn values_are_the_same_on_all_routes() {
     let (_, database) = database().await;
-    let mut routes = Routes::create(&database.clone().release(), Box::new(|_| ()), Duration::MAX)
-        .await
-        .expect("creates");
+    let mut routes =
+        Routes::create(&database.clone(), Box::new(|_| ()), Duration::MAX).await.expect("creates");
     for seed in SEEDS {
         if let Err(failure) = routes.run(seed).await.expect("creates") {
             panic!("{failure}");

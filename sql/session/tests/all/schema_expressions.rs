@@ -176,8 +176,8 @@ fn a_stored_expression_has_the_text_of_earlier_releases() {
         ("a IN UNNEST(ARRAY<BYTES>[b'a'])", "a IN UNNEST(CAST([X'61'] AS ARRAY<BYTES>))"),
     ] {
         let text = format!("CREATE TABLE t (a INT64, CHECK ({written})) PRIMARY KEY (a)");
-        let Ok(released::parse::Statement::CreateTable(table)) = released::parse::parse(&text)
-        else {
+        let parsed = language::googlesql::parse::parse(&text).expect(&text);
+        let Some(tables::change::Change::CreateTable(table)) = parsed.schema_change() else {
             panic!("no CREATE TABLE: {text}")
         };
         assert_eq!(table.checks[0].condition.text, stored);

@@ -1,25 +1,23 @@
 //! Table validation rules and their error messages.
 
-use released::parse::{Statement, parse};
-use released::{Prefix, SqlError};
-use released_tables::catalog::{Catalog, Record};
-use released_tables::change::{self, COLUMNS_MAX, DEPTH_MAX, Draft, KEY_PARTS_MAX};
+use language::googlesql::parse::parse;
+use tables::catalog::{Catalog, Record};
+use tables::change::{COLUMNS_MAX, DEPTH_MAX, Draft, KEY_PARTS_MAX};
+use tables::{Error, Prefix};
 use truetime::Timestamp;
 
 /// Builds a catalog from these table definitions, or returns the error for the first invalid one.
 fn catalog(statements: &[&str]) -> Result<Catalog, String> {
     let none = Catalog::default();
     let mut draft = Draft::new(&none, 1);
-    let text = |error: SqlError| error.message;
+    let text = |error: Error| error.message().to_owned();
     for statement in statements {
-        let Statement::CreateTable(table) = parse(statement).map_err(text)? else {
-            unreachable!("{statement}")
-        };
-        draft.apply(&change::Statement::CreateTable(table)).map_err(text)?;
+        let change = parse(statement).map_err(text)?.schema_change().expect(statement);
+        draft.apply(&change).map_err(text)?;
     }
     let records = draft.finish(Timestamp::MIN).records.into_values().flatten();
     let records: Vec<Record> = records.collect();
-    Catalog::new(Prefix::MAIN, Timestamp::MIN, &records).map_err(text)
+    Catalog::in_zone(Prefix::MAIN, Timestamp::MIN, &records, None).map_err(text)
 }
 
 fn refusal(statements: &[&str]) -> String {

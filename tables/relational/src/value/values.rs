@@ -98,6 +98,11 @@ impl Value {
         Value::Timestamp(Timestamp::from_micros(micros))
     }
 
+    /// A TIMESTAMP from the microseconds since 1970, and 0 to 999 nanoseconds after them.
+    pub fn timestamp_with_nanos(micros: i64, nanos: u16) -> Value {
+        Value::Timestamp(Timestamp { micros, nanos: nanos.min(999) })
+    }
+
     /// Returns the time, if the value is a TIMESTAMP.
     pub fn timestamp(&self) -> Option<Timestamp> {
         if let Value::Timestamp(at) = self { Some(*at) } else { None }
@@ -228,7 +233,8 @@ impl Value {
 
     /// Converts a value to a column's type, and checks its length. INT64 converts to the other
     /// numeric types, NUMERIC and FLOAT32 to FLOAT64, STRING to DATE, TIMESTAMP and UUID, and
-    /// INTERVAL to STRING. Array elements convert in the same way.
+    /// INTERVAL to STRING. A decimal number converts to NUMERIC only if no digit is lost. Array
+    /// elements convert in the same way.
     ///
     /// # Errors
     /// `Type`, `OutOfRange`.
@@ -245,6 +251,8 @@ impl Value {
             (Value::Numeric(units), Type::Decimal) => {
                 Value::parse(&numeric::text(units), expected)?
             }
+            (Value::Decimal(number), Type::Numeric) => Value::parse(&number.to_string(), expected)?,
+            (Value::Decimal(number), Type::Float64) => Value::parse(&number.to_string(), expected)?,
             (Value::String(text), Type::Interval) => Value::parse_exact(&text, expected)?,
             (
                 Value::String(text),

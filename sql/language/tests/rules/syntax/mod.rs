@@ -3,5 +3,7 @@
 mod literals;
 mod scripts;
 mod secrets;
+mod statements;
 mod strict;
+mod types;
 mod walks;

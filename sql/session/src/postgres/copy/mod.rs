@@ -58,9 +58,7 @@ fn for_googlesql(value: Value, of: &Type) -> Result<Value> {
             let elements = elements.into_iter().map(|element| for_googlesql(element, of));
             elements.collect::<Result<_>>().map(Value::Array)
         }
-        (number @ Value::Decimal(_), Type::Numeric) => {
-            Value::parse(&number.to_string(), &tables::Type::Numeric)
-        }
+        (number @ Value::Decimal(_), Type::Numeric) => number.coerce(&tables::Type::Numeric),
         (Value::Json(text), Type::Json) => Value::parse(&text, &tables::Type::Json),
         (value, _) => Ok(value),
     }
