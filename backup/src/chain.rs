@@ -183,11 +183,9 @@ impl Chain {
     /// Returns the rows as of the backup's timestamp, starting at `start`.
     pub fn rows_from(&self, start: &Key) -> Rows<'_> {
         // The marker of a table lies before its rows.
-        let may_retire =
-            self.links.iter().any(|link| link.manifest.about.level >= proto::staging::LEVEL);
-        let marker = retired::table_of(start).map(retired::marker).filter(|marker| {
-            may_retire && marker < start && !proto::directory::is_of_system(start)
-        });
+        let marker = retired::table_of(start)
+            .map(retired::marker)
+            .filter(|marker| marker < start && !proto::directory::is_of_system(start));
         let first = marker.as_ref().unwrap_or(start);
         let cursors = (0..self.links.len()).map(|index| Cursor::new(self, index, first));
         Rows {

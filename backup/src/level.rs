@@ -42,7 +42,7 @@ pub(crate) async fn needed(
 /// Returns the level that a universe needs to store one row.
 pub(crate) fn of_record(catalog: &Catalog, record: &Record) -> u32 {
     if proto::retired::range_of(&record.key).is_some() {
-        return proto::staging::LEVEL;
+        return proto::level::OLDEST;
     }
     let is_main = record.key.first().is_none_or(|first| *first < OTHER_DATABASES);
     let (least, prefix) = if is_main { (1, 0) } else { (RECORDS_LEVEL, PREFIX_BYTES) };

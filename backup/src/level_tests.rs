@@ -4,6 +4,7 @@
 mod samples;
 
 use crate::restore::Restoring;
+use proto::codec;
 use samples::Words;
 
 #[test]

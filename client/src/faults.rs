@@ -192,10 +192,6 @@ impl<T: Network> Faulty<T> {
 }
 
 impl<T: Network> Network for Faulty<T> {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.inner.accepts_terms(node)
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
         if self.faults.is_closed.load(Ordering::Relaxed) {
             let error = match call.operation {

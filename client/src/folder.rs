@@ -191,7 +191,7 @@ impl Folder {
 
 impl Description {
     pub fn new(id: u64, replicas: u32, groups: u32, retention_s: u64) -> Description {
-        let (format, level, id) = (FORMAT, first_level(), format!("{id:016x}"));
+        let (format, level, id) = (FORMAT_LEVELS, NEWEST, format!("{id:016x}"));
         Description { format, level, id, replicas, groups, retention_s, users: false }
     }
 }
@@ -284,7 +284,7 @@ mod tests {
         let draft = dir.path().join("universe.toml.new");
         let folder = Folder::lock(dir.path()).unwrap();
         fs::create_dir(folder.node(1)).unwrap();
-        let first = Description::new(7, 1, 4, 3_600);
+        let first = Description { level: 1, ..Description::new(7, 1, 4, 3_600) };
         let raised = Description { level: 2, ..first.clone() };
         folder.describe(&first).unwrap();
         let old = fs::read(&file).unwrap();

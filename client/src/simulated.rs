@@ -361,7 +361,7 @@ impl Processes {
         };
         let clock = Arc::new(port.clone());
         let transport = Arc::new(Faulty::new(port.clone(), clock.clone(), self.faults.clone()));
-        let client = Client::over(transport, clock, Arc::new(SharedLayout::default()), config);
+        let client = Client::new(transport, clock, Arc::new(SharedLayout::default()), config);
         Ok((open_main(&Databases::simulated(client)).await?, port))
     }
 }

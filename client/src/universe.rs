@@ -4,7 +4,7 @@ use crate::clocks::{ClockChangeError, Clocks, NodeClock, Whose};
 use crate::error::OpenError;
 use crate::faults::{Faults, Faulty};
 use crate::folder::{Description, Folder};
-use proto::level::NEWEST;
+use proto::level::{NEWEST, OLDEST};
 use proto::operation::Operation;
 use proto::request::{GroupStatus, ReplyBody};
 use proto::seal::fingerprint;
@@ -274,9 +274,8 @@ impl Universe {
             make_client(&description, &nodes, clocks.of(Whose::Client), &faults, &|own| own);
         let folder = Arc::new(folder);
         let raise = raise(&folder, &nodes);
-        let databases =
-            sql::Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
-        databases.set_user_service(crate::users::service(client.clone(), &folder, raise));
+        let databases = sql::Databases::new(client.clone(), sql::Options::default(), Some(raise));
+        databases.set_user_service(crate::users::service(client.clone(), &folder));
         let database = match databases.open(MAIN).await {
             // The first read waits for an election, which can outlast a short retention period.
             Err(error) if error.kind() == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
@@ -284,6 +283,8 @@ impl Universe {
         };
         let database = database.map_err(OpenError::NotServing)?;
         client.look_up_layout().await.map_err(|e| OpenError::NotServing(e.into()))?;
+        // The folder has opened whole, so earlier releases may now be shut out (E4).
+        folder.raise(OLDEST)?;
         let _folder = folder;
         let worker = tokio::spawn(async move { databases.work().await });
         Ok(Universe {
@@ -555,5 +556,5 @@ fn make_client(
     };
     let clock = Arc::new(TokioClock::new(clock));
     let transport = Faulty::new(InProcess::new(nodes), clock.clone(), faults.clone());
-    Client::over(wrap(Arc::new(transport)), clock, Arc::new(SharedLayout::default()), config)
+    Client::new(wrap(Arc::new(transport)), clock, Arc::new(SharedLayout::default()), config)
 }

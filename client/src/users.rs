@@ -4,7 +4,6 @@ use crate::folder::Folder;
 use access::{Account, Actor, BeforeFirstUser, Check, Error};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ok};
-use sql::Raise;
 use sql::internal::UserService;
 use std::sync::{Arc, Weak};
 use txn::client::Client;
@@ -12,11 +11,10 @@ use txn::client::Client;
 /// A database that is still in use must not keep the folder locked, so the reference is weak.
 struct Embedded {
     folder: Weak<Folder>,
-    raise: Raise,
 }
 
-pub(crate) fn service(client: Client, folder: &Arc<Folder>, raise: Raise) -> UserService {
-    let universe = Arc::new(Embedded { folder: Arc::downgrade(folder), raise });
+pub(crate) fn service(client: Client, folder: &Arc<Folder>) -> UserService {
+    let universe = Arc::new(Embedded { folder: Arc::downgrade(folder) });
     Arc::new(move |account, request| {
         let (client, universe) = (client.clone(), universe.clone());
         Box::pin(async move {
@@ -30,7 +28,6 @@ pub(crate) fn service(client: Client, folder: &Arc<Folder>, raise: Raise) -> Use
 impl BeforeFirstUser for Embedded {
     fn prepare(&self) -> BoxFuture<'_, Result<Check<'_>, Error>> {
         Box::pin(async {
-            (self.raise)(access::LEVEL).await.map_err(|error| Error::Invalid(error.to_string()))?;
             let closed = || Error::Invalid("the universe is closed".into());
             let folder = self.folder.upgrade().ok_or_else(closed)?;
             folder.expect_users().map_err(|error| Error::Invalid(error.to_string()))?;

@@ -164,7 +164,7 @@ async fn shrink(
     let config =
         ClientConfig { client: rand::random(), seed: rand::random(), ..ClientConfig::default() };
     let (transport, clock) = (InProcess::new(&nodes), TokioClock::new(clock.clone()));
-    let client = Client::over(
+    let client = Client::new(
         Arc::new(transport),
         Arc::new(clock),
         Arc::new(SharedLayout::default()),

@@ -15,7 +15,6 @@ use proto::{Error, GroupId, Key, NodeId, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use truetime::cluster::RANGE_LEVEL;
 
 /// The intervals between plans while active and while idle. The driver is active for `ACTIVE_FOR`
 /// after a step starts or the map changes.
@@ -108,7 +107,7 @@ fn root_voters(root: &Root) -> u32 {
 }
 
 fn with_wishes<T>(root: &Root, call: impl FnOnce(Wishes<'_>) -> T) -> T {
-    let root_voters = if root.level.get() >= RANGE_LEVEL { root_voters(root) } else { 0 };
+    let root_voters = root_voters(root);
     call(Wishes { leader_zones: &root.leader_zones.lock(), root_voters })
 }
 
@@ -131,13 +130,8 @@ pub(crate) fn root_condition(root: &Root) -> Option<Condition> {
     let message = format!(
         "the {what} are {count}, but a placement in use needs {wanted}; without their majority, no database is served"
     );
-    let is_off = root.level.get() < RANGE_LEVEL;
-    let hint = if is_off {
-        format!("they follow from level {RANGE_LEVEL} on: run `meridian admin raise-level`")
-    } else {
-        "they follow while enough servers run; `meridian admin why 0` shows the reason".to_owned()
-    };
-    Some(Condition::warning("root", message, hint).note_if(is_off))
+    let hint = "they follow while enough servers run; `meridian admin why 0` shows the reason";
+    Some(Condition::warning("root", message, hint))
 }
 
 /// Explains a group's placement in text form.

@@ -42,12 +42,11 @@ impl FolderLevel {
         self.named.subscribe()
     }
 
-    /// Records that the universe has users, with the level that they need (U4).
+    /// Records that the universe has users (U4).
     ///
     /// # Errors
-    /// The same as for [`raise`](Self::raise).
+    /// Returns `FailedPrecondition` if the file cannot be written.
     pub fn expect_users(&self) -> Result<(), Error> {
-        self.raise(access::LEVEL)?;
         let _one_at_a_time = self.raising.lock();
         folder::expect_users(&self.folder, self.newest)
             .map_err(|error| Error::FailedPrecondition(error.to_string()))

@@ -16,6 +16,7 @@ use crate::rows;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use proto::control::{ControlReply, ControlRequest};
+use proto::level::OLDEST;
 use proto::universe::NodeState;
 use proto::{Error, NodeId};
 use std::collections::BTreeSet;
@@ -70,16 +71,12 @@ impl Levels {
 /// last known level is below the folder's.
 pub(crate) async fn keep_level(root: Arc<Root>) {
     let mut named = root.level.subscribe();
-    let mut known = 1;
+    let mut known = 0;
     loop {
         let mut pause = ASK_EVERY / 256;
         while known < *named.borrow_and_update() {
-            match root
-                .client
-                .run(|txn: ReadWrite| async move { rows::read_level(&txn).await })
-                .await
-            {
-                Ok((level, _)) if level > known => {
+            match stored_level(&root).await {
+                Ok(level) if level > known => {
                     known = level;
                     root.node.may_write(level);
                 }
@@ -93,6 +90,16 @@ pub(crate) async fn keep_level(root: Arc<Root>) {
             return;
         }
     }
+}
+
+/// Reads the universe's level, and first raises it to [`OLDEST`]. This program needs no such raise,
+/// but a leader of the previous release refuses large commits until it has happened.
+async fn stored_level(root: &Arc<Root>) -> Result<u32, Error> {
+    let level = root.current().await?;
+    if level < OLDEST {
+        Levels(root.clone()).raise(OLDEST).await?;
+    }
+    Ok(level.max(OLDEST))
 }
 
 impl Root {

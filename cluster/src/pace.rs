@@ -3,17 +3,15 @@
 //! Each server reads the setting for itself. They need not agree, because a leader counts each vote
 //! with the length that its voter states (L8).
 
-use crate::level::Levels;
 use crate::root::Root;
-use crate::rows;
 use crate::server::Inner;
 use futures::future::join_all;
 use proto::control::ControlRequest;
 use proto::round_trip::ROUND_TRIP_MAX;
 use proto::{Error, Key, NodeId, root_rows};
 use serde::{Deserialize, Serialize};
+use spanserver::Server;
 use spanserver::runtime::Node;
-use spanserver::{Pace, Server};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -57,11 +55,8 @@ pub(crate) async fn round_trip(node: &Node) -> Duration {
     node.inspect(Server::round_trip).await.into_iter().max().unwrap_or_default()
 }
 
-/// Passes the setting to this node's groups, from the time that the universe can have one.
+/// Passes the setting to this node's groups.
 pub(crate) async fn follow_lease(root: Arc<Root>) {
-    if root.level.subscribe().wait_for(|level| *level >= Pace::LEVEL).await.is_err() {
-        return;
-    }
     let mut known = None;
     loop {
         let read = async { root.client.snapshot(TimestampBound::Strong)?.get(&key()).await };
@@ -79,18 +74,13 @@ pub(crate) async fn follow_lease(root: Arc<Root>) {
 }
 
 impl Inner {
-    /// Stores the setting. Every server must read its level first.
+    /// Stores the setting.
     pub async fn set_lease(&self, lease_ms: u64) -> Result<(), Error> {
         if !LEASE_MS.contains(&lease_ms) {
             let (shortest, longest) = (LEASE_MS.start(), LEASE_MS.end() / 1_000);
             return Err(Error::InvalidArgument(format!(
                 "a lease must last from {shortest} ms to {longest} s"
             )));
-        }
-        // This read also waits for an election in the root group.
-        let level = |txn: ReadWrite| async move { rows::read_level(&txn).await };
-        if self.root.client.run(level).await?.0 < Pace::LEVEL {
-            Levels(self.root.clone()).raise(Pace::LEVEL).await?;
         }
         let write = |txn: ReadWrite| async move {
             txn.put(key(), serde_json::to_vec(&Setting { lease_ms }).expect("a number").into());

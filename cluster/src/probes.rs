@@ -141,7 +141,7 @@ impl Inner {
             json!(Question::Probe(self.node.id(), json!(Body { probe, time }))).to_string();
         let cluster = self.map_cache.get().founding.cluster.clone();
         let asked_ns = raw_ns();
-        let answer = line.ask(&cluster, question, PROBE_WITHIN).await.ok()??;
+        let answer = line.ask(&cluster, question, PROBE_WITHIN).await.ok()?;
         let after = self.vitals();
         let answer: Result<(NodeId, Body), Error> = serde_json::from_str(&answer).ok()?;
         // Without TLS, another node may have taken over the address.

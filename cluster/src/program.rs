@@ -10,7 +10,7 @@ use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::Readiness;
 use proto::universe::UniverseMap;
-use rpc::server::Backend;
+use rpc::Backend;
 use rpc::{CallError, Caller, Target};
 use serde::de::DeserializeOwned;
 use spanserver::runtime::Node;
@@ -127,12 +127,12 @@ impl Handle {
         self.0.manage_users(account, name, request).await
     }
 
-    /// Asks a node about itself. `None` means that it runs an earlier release.
+    /// Asks a node about itself.
     pub async fn ask<T: DeserializeOwned>(
         &self,
         node: NodeId,
         question: &Question,
-    ) -> Result<Option<T>, access::Error> {
+    ) -> Result<T, access::Error> {
         self.0.ask(node, question).await
     }
 

@@ -4,7 +4,7 @@ use crate::transport::NodeTransport;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation};
 use proto::request::Reply;
-use proto::{Error, GroupId, NodeId, staging};
+use proto::{Error, GroupId, NodeId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -33,10 +33,7 @@ impl Relay {
             }
         }
         let answer = transport.send(to, Call { onward: None, ..call }).await;
-        // The caller does not know the leader's level, so a detour needs one that reads all terms.
-        answer
-            .filter(|_| transport.level(to) >= staging::LEVEL)
-            .unwrap_or(Err(Error::NotLeader { hint: None }))
+        answer.unwrap_or(Err(Error::NotLeader { hint: None }))
     }
 
     /// Tells the leaders that a client has lost its connection (X25).

@@ -172,10 +172,7 @@ impl Root {
         let map = UniverseMap::clone(&*self.reload().await?);
         let certificate_key = self.certificate_key.clone();
         let joined = Box::new(Joined { map, certificate_key });
-        Ok(match level {
-            1 => ControlReply::Joined(joined),
-            level => ControlReply::JoinedAt { joined, level },
-        })
+        Ok(ControlReply::JoinedAt { joined, level })
     }
 
     fn refused(&self, reason: String) -> ControlReply {

@@ -127,9 +127,7 @@ pub(crate) async fn write_first_map(
     let write = |txn: ReadWrite| async move {
         if txn.get(&founding_key()).await?.is_none() {
             put(&txn, founding_key(), &map.founding);
-            if level > 1 {
-                write_level(&txn, level);
-            }
+            write_level(&txn, level);
             map.nodes.values().for_each(|info| put(&txn, node_key(info.node), info));
             map.groups.values().for_each(|group| put(&txn, group_key(group.group), group));
         }

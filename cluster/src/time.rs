@@ -15,13 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
-use truetime::cluster::{
-    LEVEL, Overview, RANGE_LEVEL, Report, SILENCE, ServerTime, TICK_EVERY, Trial,
-};
+use truetime::cluster::{Overview, Report, SILENCE, ServerTime, TICK_EVERY, Trial};
 use truetime::providers::cluster::{ClusterClock, raw_ns};
 use truetime::spec::{Adjustment, ClockChange, ClusterSpec};
 use truetime::{Clock, ClockError, Interval, Reading, Sources, Timestamp};
-use txn::client::ReadWrite;
 
 /// The status notes a greater distance from the wall range (T14), and warns of a far one (T19).
 const NEAR_UTC_US: u64 = 1_000_000;
@@ -139,12 +136,9 @@ impl Time {
         Ok(Time { clock, after: spec.after, paused: Notify::new(), changed: Notify::new() })
     }
 
-    /// Prepares the first tick, once the folder has its level.
-    pub fn begin(&self, level: u32) {
-        self.clock.with(|state, local_ns| {
-            state.level = level;
-            state.start_after(self.after, local_ns);
-        });
+    /// Prepares the first tick.
+    pub fn begin(&self) {
+        self.clock.with(|state, _| state.start_after(self.after));
     }
 
     fn awaits_answers(&self) -> bool {
@@ -193,7 +187,6 @@ impl Time {
         let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
         let (view, keepers) = self.clock.with(|state, local_ns| {
             state.set_servers(present.map(|info| (info.node.0, info.address.clone())).collect());
-            state.level = inner.level.get();
             state.tick(self.clock.wall_ns(), local_ns);
             (state.overview(local_ns), state.keepers().members.clone())
         });
@@ -265,22 +258,13 @@ impl Time {
     /// the keepers if no step is due or under way (T12).
     pub async fn follow_voters(&self, root: &Root) -> Result<Option<BTreeSet<u32>>, Error> {
         let voters = voters(&root.map_cache.get());
-        let look = |level| {
-            self.clock.with(|state, local_ns| {
-                let next = state.next_list(&voters, level, local_ns);
-                (state.keepers().clone(), next, state.is_settled(local_ns))
-            })
-        };
-        let (mut known, mut next, mut is_settled) = look(root.level.get());
-        if next.is_some() {
-            // The universe can have a lower level than this folder.
-            let level = |txn: ReadWrite| async move { crate::rows::read_level(&txn).await };
-            let (level, _) = root.client.run(level).await?;
-            if level < LEVEL {
-                root.raise(LEVEL).await?;
-            }
-            (known, next, is_settled) = look(level);
-        }
+        let (known, next, is_settled) = self.clock.with(|state, local_ns| {
+            (
+                state.keepers().clone(),
+                state.next_list(&voters, local_ns),
+                state.is_settled(local_ns),
+            )
+        });
         let key = root_rows::key(root_rows::KEEPERS, b"");
         let Some((keepers, at)) =
             spanserver::keepers::advance(&root.client, &key, known.number, next.as_ref()).await?
@@ -342,12 +326,6 @@ impl Time {
         let unit = if is_far { "minute" } else { "second" };
         let message =
             format!("the universe's time is over a {unit} {side} the wall clocks of its keepers");
-        if self.clock.with(|state, _| state.level) < RANGE_LEVEL {
-            let hint = format!(
-                "transactions stay right; check the hosts' clocks; from level {RANGE_LEVEL} on, the time jumps over a lag"
-            );
-            return Some(Condition::warning("utc", message, hint).note_if(true));
-        }
         let hint = format!("transactions stay right; check the hosts' clocks; {cure}");
         Some(Condition::warning("utc", message, hint).note_if(!is_far))
     }

@@ -4,8 +4,7 @@
 use crate::map_cache::MapCache;
 use futures::FutureExt;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::NEWEST;
-use proto::operation::{Call, TERMS_LEVEL};
+use proto::operation::Call;
 use proto::request::Found;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
@@ -63,10 +62,6 @@ impl NodeTransport {
 }
 
 impl Network for NodeTransport {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.level(node) >= TERMS_LEVEL
-    }
-
     fn send(&self, to: NodeId, call: Call) -> Sent {
         if to == self.node.id() {
             let answer = self.node.serve(call);
@@ -103,13 +98,6 @@ impl Network for NodeTransport {
 
     fn local(&self) -> Option<NodeId> {
         Some(self.node.id())
-    }
-
-    fn level(&self, node: NodeId) -> u32 {
-        if node == self.node.id() {
-            return NEWEST;
-        }
-        self.target(node).map_or(0, |target| self.connections.speaks(&target))
     }
 
     fn zone(&self, node: NodeId) -> Option<String> {

@@ -34,20 +34,18 @@ pub(crate) fn insecure() -> StartError {
     StartError::Invalid(INSECURE.into())
 }
 
-/// Asks another node a question. `None` means that it runs an earlier release.
+/// Asks another node a question.
 async fn ask<T: DeserializeOwned>(
     to: &Target,
     security: &Security,
     cluster: &str,
     question: &Question,
-) -> Result<Option<T>, Error> {
+) -> Result<T, Error> {
     let question = serde_json::to_string(question).expect("keys are text");
     let answer = rpc::question::ask(to, security, cluster, question, ANSWER_WITHIN).await;
-    let Some(answer) = answer.map_err(|error| Error::Invalid(error.to_string()))? else {
-        return Ok(None);
-    };
+    let answer = answer.map_err(|error| Error::Invalid(error.to_string()))?;
     let unreadable = |error| Error::Invalid(format!("the answer of {to} cannot be read: {error}"));
-    serde_json::from_str::<Result<T, Error>>(&answer).map_err(unreadable)?.map(Some)
+    serde_json::from_str::<Result<T, Error>>(&answer).map_err(unreadable)?
 }
 
 /// Asks the other nodes whether the universe has users, for a node that has just been admitted.
@@ -61,7 +59,7 @@ pub(crate) async fn are_expected(map: &UniverseMap, me: NodeId, security: &Secur
         {
             let to = Target::node(info.node, &info.address);
             match ask(&to, security, &map.founding.cluster, &Question::ExpectsUsers).await {
-                Ok(answer) => return answer.unwrap_or(false),
+                Ok(answer) => return answer,
                 Err(error) => tracing::warn!(%error, "cannot ask whether the universe has users"),
             }
         }
@@ -184,10 +182,10 @@ impl Inner {
         &self,
         node: NodeId,
         question: &Question,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<T, Error> {
         if node == self.node.id() {
             let answer = serde_json::from_value(self.answer_here(question).await?);
-            return answer.map(Some).map_err(|error| Error::Invalid(error.to_string()));
+            return answer.map_err(|error| Error::Invalid(error.to_string()));
         }
         let address = self.map_cache.address(node);
         let address = address.ok_or_else(|| Error::Invalid(format!("unknown node {node}")))?;
@@ -217,16 +215,14 @@ impl BeforeFirstUser for Inner {
             if self.is_insecure {
                 return Err(Error::Invalid(INSECURE.into()));
             }
-            crate::Levels(self.root.clone()).raise(access::LEVEL).await?;
             let map = self.root.reload().await?;
             let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
             let told: Arc<BTreeSet<NodeId>> = Arc::new(present.map(|info| info.node).collect());
             let tell = |node: NodeId| async move {
                 let told = self.ask::<()>(node, &Question::ExpectUsers).await;
-                let told = told.map_err(|error| {
+                told.map_err(|error| {
                     Error::Invalid(format!("the first user needs every node: {error}"))
-                })?;
-                told.ok_or_else(|| Error::Invalid(format!("upgrade {node} first")))
+                })
             };
             try_join_all(told.iter().copied().map(tell).collect::<Vec<_>>()).await?;
             let check = move |txn| {

@@ -11,10 +11,6 @@
 use crate::error::Error;
 use crate::keys::{Key, Write};
 
-/// The level required by requests that carry this condition. The rows that they write use the
-/// normal encoding and do not require this level.
-pub const LEVEL: u32 = 4;
-
 /// Returns the keys of the writes selected by `absent`, a list of indexes in ascending order.
 pub(crate) fn keys(writes: &[Write], absent: &[u32]) -> Result<Vec<Key>, Error> {
     let count = writes.len();

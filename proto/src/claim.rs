@@ -134,7 +134,7 @@ impl Claim {
         self.writes
     }
 
-    /// The weakest mode that covers the claim of a read. An older server takes it instead (X15).
+    /// The weakest mode that covers the claim of a read.
     pub fn mode(&self) -> LockMode {
         if self.is_writer { LockMode::Exclusive } else { LockMode::Shared }
     }

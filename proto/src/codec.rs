@@ -1,5 +1,9 @@
 //! The encoding used for every type in this crate: a version byte followed by `postcard` data.
 
+mod extended;
+
+pub use extended::Extended;
+
 use crate::level::NEWEST;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -92,7 +96,7 @@ mod tests {
     use super::*;
     use crate::command::Command;
     use crate::ids::TxnId;
-    use crate::request::Request;
+    use crate::wire::Request;
     use proptest::prelude::*;
     use truetime::Timestamp;
 

@@ -35,7 +35,7 @@ pub enum Test {
     Between(i128, i128),
     /// A STRING or BYTES equals one of these texts.
     OneOf(Vec<Value>),
-    /// A STRING or BYTES has this text in it. The test needs [a newer level](crate::reduction::LEVEL).
+    /// A STRING or BYTES has this text in it.
     Contains(Value),
 }
 
@@ -80,16 +80,6 @@ impl Filter {
     /// Whether a row with this stored value stays in its page.
     pub fn keeps(&self, row: &[u8]) -> bool {
         self.judge(row) != Verdict::Fails
-    }
-
-    /// Whether a test needs more than the level of terms.
-    pub(crate) fn has_substrings(&self) -> bool {
-        self.tests.iter().any(|(_, test)| matches!(test, Test::Contains(_)))
-    }
-
-    /// Removes the tests that need more than the level of terms.
-    pub(crate) fn drop_substrings(&mut self) {
-        self.tests.retain(|(_, test)| !matches!(test, Test::Contains(_)));
     }
 
     #[inline]

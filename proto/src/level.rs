@@ -3,28 +3,31 @@
 //! ```text
 //!   a message ── Encoded::level ──▶ encode_for(message, level of the reader) ──▶ bytes, or TooNew
 //! ```
-//! A published level never changes. A program can read every level up to [`NEWEST`]. It sends a
-//! message only if the receiver has announced support for the message's level.
+//! A published level never changes. A program reads stored data of every level up to [`NEWEST`], and
+//! works beside programs that read at least [`OLDEST`]. It sends a message of a higher level only if
+//! the receiver has announced that level.
 
 use crate::codec;
 use crate::command::Command;
 use crate::control::{ControlReply, ControlRequest};
 use crate::error::Error;
-use crate::request::{Found, Reply, ReplyBody};
-use crate::stamp;
+use crate::request::Reply;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use crate::released::Word;
-
 /// The newest level that this program reads.
 pub const NEWEST: u32 = 8;
+/// The level of the previous release. Programs that read less are refused, and a universe of a lower
+/// level counts as one of this level.
+pub const OLDEST: u32 = 8;
+/// The first release that reads [`OLDEST`].
+pub const OLDEST_RELEASE: &str = "0.1.6";
 
 /// A message that other programs read.
 pub trait Encoded: Serialize {
     /// Returns the level that a program must support to decode the message and all values in it.
     fn level(&self) -> u32 {
-        1
+        OLDEST
     }
 
     /// Encodes the message.
@@ -37,53 +40,14 @@ pub trait Encoded: Serialize {
     }
 }
 
-impl Encoded for Command {
-    fn level(&self) -> u32 {
-        // No wildcard, so that the compiler requires a level for each new variant.
-        match self {
-            Command::Noop
-            | Command::Commit(_)
-            | Command::Abort { .. }
-            | Command::Prepare(_)
-            | Command::Decide { .. }
-            | Command::Copy(_)
-            | Command::Retain(_)
-            | Command::Collect { .. }
-            | Command::Forget { .. } => 1,
-            Command::PrepareStamped(_, stamps) => stamp::level(stamps),
-        }
-    }
-}
-
-impl Encoded for Reply {
-    fn level(&self) -> u32 {
-        match &self.body {
-            ReplyBody::Read { found: Found::Cuts(_) | Found::Size(_), .. }
-            | ReplyBody::Snapshot { found: Found::Cuts(_) | Found::Size(_), .. }
-            | ReplyBody::Locks(_) => 4,
-            _ => 1,
-        }
-    }
-}
-
-impl Encoded for ControlRequest {
-    fn level(&self) -> u32 {
-        match self {
-            ControlRequest::Raise(_) | ControlRequest::NameLevel(_) => 2,
-            _ => 1,
-        }
-    }
-}
-
-impl Encoded for ControlReply {
-    fn level(&self) -> u32 {
-        if let ControlReply::JoinedAt { .. } = self { 2 } else { 1 }
-    }
-}
+impl Encoded for Command {}
+impl Encoded for Reply {}
+impl Encoded for ControlRequest {}
+impl Encoded for ControlReply {}
 
 impl<T: Encoded> Encoded for Result<T, Error> {
     fn level(&self) -> u32 {
-        self.as_ref().map_or(1, Encoded::level)
+        self.as_ref().map_or(OLDEST, Encoded::level)
     }
 }
 
@@ -133,11 +97,9 @@ mod tests {
 
     #[test]
     fn a_word_leaves_only_for_a_reader_of_its_level() {
-        let old = ControlRequest::Map;
-        assert_eq!(encode_for(&old, 1), Ok(codec::encode(&old)));
-        let new = ControlRequest::Raise(2);
-        assert_eq!(encode_for(&new, 2), Ok(codec::encode(&new)));
-        assert_eq!(encode_for(&new, 1), Err(TooNew { needs: 2, reads: 1 }));
+        let word = ControlRequest::Map;
+        assert_eq!(encode_for(&word, OLDEST), Ok(codec::encode(&word)));
+        assert_eq!(encode_for(&word, 1), Err(TooNew { needs: OLDEST, reads: 1 }));
     }
 
     #[test]

@@ -27,7 +27,7 @@
 //! - [`error`]: errors, classified by how the caller should handle them (X11).
 //! - [`codec`]: the encoding of these types, which is a version byte followed by `postcard` data.
 //!   Undecodable bytes cause an error, never a panic.
-//! - `released`: the form of operations in messages and in released programs.
+//! - `wire`: the form of operations in messages.
 //! - [`plant`]: faults that a test build can plant, to test the checkers.
 //!
 //! ## Deliberately absent
@@ -43,8 +43,6 @@ pub mod command;
 pub mod control;
 pub mod directory;
 pub mod error;
-#[doc(hidden)]
-pub mod extended;
 #[doc(hidden)]
 pub mod filter;
 #[doc(hidden)]
@@ -69,8 +67,6 @@ pub mod plants;
 pub mod ranges;
 #[doc(hidden)]
 pub mod reduction;
-#[doc(hidden)]
-pub mod released;
 pub mod request;
 #[doc(hidden)]
 pub mod retired;
@@ -88,6 +84,7 @@ pub mod units;
 pub mod universe;
 #[doc(hidden)]
 pub mod vectors;
+mod wire;
 
 pub use command::Command;
 pub use error::Error;

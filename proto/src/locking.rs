@@ -8,9 +8,6 @@ use crate::{Key, TxnId};
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
-/// The level that a server needs to read these terms.
-pub const LEVEL: u32 = 8;
-
 /// What a locking read adds to its claim.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detail {
@@ -126,20 +123,6 @@ impl TableMode {
         let path = claim.path().filter(|_| claim.is_of_modes())? ^ MODES_PATH;
         let modes = TableMode::ALL.iter().map(|(mode, ..)| *mode);
         Some((path, modes.filter(|mode| claim.covers(&mode.claim(path))).collect()))
-    }
-
-    /// A claim that an older leader accepts instead. It keeps the strong modes apart.
-    pub(crate) fn for_older_leader(claim: Claim) -> Claim {
-        let Some((path, modes)) = TableMode::of(&claim) else { return claim };
-        match modes.last() {
-            Some(TableMode::ShareUpdateExclusive | TableMode::ShareRowExclusive) => {
-                Claim::writer(path ^ MODES_PATH, Columns::NONE)
-            }
-            Some(TableMode::Exclusive | TableMode::AccessExclusive) => {
-                Claim::writer(path ^ MODES_PATH, Columns::ALL)
-            }
-            _ => claim.reading(Columns::NONE),
-        }
     }
 }
 

@@ -1,10 +1,6 @@
 //! What clients ask of groups and nodes.
 //!
-//! These types grow by a variant or a field. The codec picks the oldest encoding that fits, so an
-//! operation needs a newer [level](Operation::level) only if it uses something newer.
-//!
-//! The parts that level 5 has added are *terms* (X14). They change no stored data, so they need
-//! that level on the connection, but not in the universe. A few terms need a later level.
+//! These types grow by a variant or a field. Only the module `wire` knows their encoding (X14).
 
 use crate::absent;
 use crate::claim::{Change, Claim};
@@ -13,17 +9,12 @@ use crate::control::ControlRequest;
 use crate::error::Error;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::{Key, KeyRange, Write};
-use crate::locking::{self, Detail, Release, TableMode};
+use crate::locking::{Detail, Release};
 use crate::ranges::RangeRead;
-use crate::reduction;
 use crate::request::{Age, Members, ReadAt, ReadSet, Receipt, ReplyBody};
-use crate::staging;
 use crate::stamp::{self, Stamps};
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
-
-/// The level that a server needs to read terms.
-pub const TERMS_LEVEL: u32 = 5;
 
 /// A request to one group (X12). Only the leader answers it, unless the operation says otherwise.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +29,7 @@ pub struct Call {
     pub ballot: Option<Ballot>,
     /// When the client stops waiting. A server refuses a call after this instant.
     pub deadline: Timestamp,
-    /// The node to which the receiver passes the call on (Z20). A required term of level 7.
+    /// The node to which the receiver passes the call on (Z20).
     pub onward: Option<NodeId>,
     /// What the group should do.
     pub operation: Operation,
@@ -80,21 +71,20 @@ pub enum Operation {
     /// Ask the coordinator, or the only group, to commit (X5, X6). Disk first: the commit record,
     /// whose timestamp must also have passed. An attempt that has only read one group logs nothing.
     Commit(Commit),
-    /// Lock writes before the commit, and perhaps store them (Z8, Z19). A required term.
+    /// Lock writes before the commit, and perhaps store them (Z8, Z19).
     Stage(Stage),
-    /// Ask the leader about work in progress. It refuses the call if the answer is no. A required term.
+    /// Ask the leader about work in progress. It refuses the call if the answer is no.
     Ask(Question),
-    /// Report that the client with this id has lost its connection to a relay (X25). A required term.
+    /// Report that the client with this id has lost its connection to a relay (X25).
     Left(u64),
-    /// Report that a patient attempt has waited long for a lock, or no longer does (G23). A required
-    /// term.
+    /// Report that a patient attempt has waited long for a lock, or no longer does (G23).
     Stall {
         /// The attempt.
         txn: TxnId,
         /// Whether older patient transactions may wound it.
         is_stalled: bool,
     },
-    /// Free some locks of an attempt (G48). A required term.
+    /// Free some locks of an attempt (G48).
     Release(TxnId, Release),
     /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
     Rollback {
@@ -105,7 +95,7 @@ pub enum Operation {
     KeepAlive {
         /// The attempt.
         txn: TxnId,
-        /// Whether any transaction that needs the locks may take them (X25). A required term.
+        /// Whether any transaction that needs the locks may take them (X25).
         is_idle: bool,
     },
     /// Ask for the outcome of an attempt that this group coordinates. If the group does not know
@@ -114,7 +104,7 @@ pub enum Operation {
     Resolve {
         /// The attempt.
         txn: TxnId,
-        /// Whether to abort a commit that is not proposed yet (X24). A term.
+        /// Whether to abort a commit that is not proposed yet (X24).
         cancels: bool,
     },
     /// Store versions from a range that the group will take over later (S3). Disk first: the part.
@@ -140,7 +130,7 @@ pub enum Operation {
     Locks {
         /// The range.
         range: KeyRange,
-        /// Whether each mode is the [text of a claim](Claim::to_text). A term.
+        /// Whether each mode is the [text of a claim](Claim::to_text).
         lists_claims: bool,
     },
 }
@@ -154,13 +144,13 @@ pub struct Read {
     pub age: Age,
     /// Whether this attempt already holds locks in this group, under [`Call::ballot`] (X3).
     pub holds_locks: bool,
-    /// The lock. A claim on some columns is a term (X17).
+    /// The lock (X17).
     pub claim: Claim,
     /// The keys.
     pub what: Selection,
-    /// The answer to a conflict. A term.
+    /// The answer to a conflict.
     pub manner: Manner,
-    /// A term.
+    /// The number, the aim and the snapshot of the read.
     pub detail: Detail,
 }
 
@@ -183,7 +173,7 @@ pub enum Manner {
 pub enum Selection {
     /// Keys, or one range forwards.
     Plain(ReadSet),
-    /// A page that needs terms (R7, R8, R9, R13, X21). [`Selection::ranges`] makes it.
+    /// A page of several ranges, or one that is filtered or read backwards (R7, R8, R9, R13, X21). [`Selection::ranges`] makes it.
     Ranges(RangeRead),
 }
 
@@ -220,11 +210,10 @@ pub struct Commit {
     /// The transaction aborts unless its timestamp is below this one, because its schema may be out
     /// of date from then on (S1).
     pub before: Option<Timestamp>,
-    /// Whether the writes to any group have stamps. The coordinator then refuses the commit at once
-    /// if the universe's level does not allow them.
+    /// Whether the writes to any group have stamps.
     pub is_stamped: bool,
     /// Whether the only group returns the commit without an effect, instead of aborting it after a
-    /// long wait for locks (Z19). A term.
+    /// long wait for locks (Z19).
     pub yields: bool,
 }
 
@@ -268,9 +257,9 @@ pub struct Writes {
     pub stamps: Vec<Stamps>,
     /// The writes whose keys must have no rows, in ascending order ([`absent`]).
     pub absent: Vec<u32>,
-    /// The writes that lock only some columns (X19). A term.
+    /// The writes that lock only some columns (X19).
     pub changes: Vec<Change>,
-    /// The number of portions that the attempt has staged in the group (Z9). A required term.
+    /// The number of portions that the attempt has staged in the group (Z9).
     pub portions: u32,
 }
 
@@ -381,140 +370,6 @@ impl Operation {
             _ => None,
         }
     }
-
-    /// The level that a server needs to read the operation (E1).
-    pub fn level(&self) -> u32 {
-        let or_term = |level, is_term| if is_term { TERMS_LEVEL } else { level };
-        match self {
-            Operation::Read(Read { detail, claim, .. })
-                if *detail != Detail::default() || claim.is_of_modes() =>
-            {
-                locking::LEVEL
-            }
-            Operation::Read(Read { manner: Manner::Sparing, .. })
-            | Operation::Stage(Stage { manner: Manner::Sparing, .. })
-            | Operation::Release(..) => locking::LEVEL,
-            Operation::Read(read) if read.manner != Manner::Wounding => staging::LEVEL,
-            Operation::Read(Read { claim, what, .. }) => {
-                or_term(what.level(), *claim != claim.mode().into())
-            }
-            Operation::Snapshot { what, .. } => what.level(),
-            Operation::Stage(_)
-            | Operation::Ask(_)
-            | Operation::Left(_)
-            | Operation::Stall { .. }
-            | Operation::Commit(Commit { yields: true, .. }) => staging::LEVEL,
-            _ if self.writes().is_some_and(|writes| writes.portions > 0) => staging::LEVEL,
-            Operation::SafeTime { what } => level_of(what),
-            Operation::Prepare(Prepare { writes, .. })
-            | Operation::Commit(Commit { writes, .. }) => {
-                let level =
-                    if writes.absent.is_empty() { self.data_level() } else { absent::LEVEL };
-                or_term(level, !writes.changes.is_empty())
-            }
-            Operation::KeepAlive { is_idle, .. } => or_term(1, *is_idle),
-            Operation::Resolve { cancels, .. } => or_term(1, *cancels),
-            Operation::Locks { lists_claims, .. } => or_term(4, *lists_claims),
-            Operation::Veto { .. }
-            | Operation::Rollback { .. }
-            | Operation::Copy(_)
-            | Operation::Copied(_)
-            | Operation::Retain(_)
-            | Operation::Collect
-            | Operation::Status
-            | Operation::Members(_)
-            | Operation::Transfer { .. } => 1,
-        }
-    }
-
-    /// The level that the universe needs for the data that the operation writes (E2).
-    pub fn data_level(&self) -> u32 {
-        if matches!(self, Operation::Stage(stage) if stage.intent != Intent::Lock) {
-            return staging::LEVEL;
-        }
-        let is_stamped = matches!(self, Operation::Commit(commit) if commit.is_stamped);
-        let stamped = self.writes().filter(|writes| is_stamped || !writes.stamps.is_empty());
-        stamped.map_or(1, |writes| stamp::level(&writes.stamps))
-    }
-
-    /// Whether the operation has terms.
-    pub fn has_terms(&self) -> bool {
-        self.level() >= TERMS_LEVEL
-    }
-
-    /// Removes the optional terms that a server of this level, or of [`TERMS_LEVEL`], does not know (X15).
-    pub fn drop_terms_above(&mut self, level: u32) {
-        if level >= locking::LEVEL {
-            return;
-        }
-        if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self
-            && read.level() > reduction::LEVEL
-        {
-            read.unfold();
-        }
-        if let Operation::Read(Read { claim, detail, .. }) = self {
-            (*claim, *detail) = (TableMode::for_older_leader(*claim), Detail::default());
-        }
-        if let Operation::Read(Read { manner, .. }) | Operation::Stage(Stage { manner, .. }) = self
-            && *manner == Manner::Sparing
-        {
-            *manner = Manner::Wounding;
-        }
-        if self.level() > level {
-            self.drop_newer_terms();
-        }
-    }
-
-    fn drop_newer_terms(&mut self) {
-        if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self {
-            read.reduction = None;
-            read.filter.drop_substrings();
-        }
-        if let Operation::Commit(commit) = self {
-            commit.yields = false;
-        }
-        if let Operation::Read(Read { manner: manner @ Manner::Patient, .. }) = self {
-            *manner = Manner::Wounding;
-        }
-    }
-
-    /// Removes the terms, for an older server. Returns `false` if one of them is required: the
-    /// reply would be wrong without it (X15).
-    pub fn drop_terms(&mut self) -> bool {
-        self.drop_terms_above(0);
-        match self {
-            Operation::Stage(_)
-            | Operation::Ask(_)
-            | Operation::Stall { .. }
-            | Operation::Release(..)
-            | Operation::Read(Read { manner: Manner::NoWait, .. })
-            | Operation::Left(_) => return false,
-            Operation::Read(Read { claim, what, .. }) => {
-                *claim = claim.mode().into();
-                return what.drop_terms();
-            }
-            Operation::Snapshot { what, .. } => return what.drop_terms(),
-            Operation::KeepAlive { is_idle, .. } => return !std::mem::take(is_idle),
-            Operation::Prepare(Prepare { writes, .. })
-            | Operation::Commit(Commit { writes, .. }) => {
-                writes.changes.clear();
-                return writes.portions == 0;
-            }
-            Operation::Resolve { cancels, .. } => *cancels = false,
-            Operation::Locks { lists_claims, .. } => *lists_claims = false,
-            Operation::SafeTime { .. }
-            | Operation::Veto { .. }
-            | Operation::Rollback { .. }
-            | Operation::Copy(_)
-            | Operation::Copied(_)
-            | Operation::Retain(_)
-            | Operation::Collect
-            | Operation::Status
-            | Operation::Members(_)
-            | Operation::Transfer { .. } => {}
-        }
-        true
-    }
 }
 
 impl Selection {
@@ -530,7 +385,7 @@ impl Selection {
         })
     }
 
-    /// The first key of a read without terms.
+    /// The first key of a plain read.
     #[doc(hidden)]
     pub fn first_key(&self) -> Option<&Key> {
         match self {
@@ -538,20 +393,6 @@ impl Selection {
             Selection::Plain(ReadSet::Range { range, .. }) => Some(&range.start),
             _ => None,
         }
-    }
-
-    fn level(&self) -> u32 {
-        match self {
-            Selection::Plain(read_set) => level_of(read_set),
-            Selection::Ranges(read) => read.level(),
-        }
-    }
-
-    fn drop_terms(&mut self) -> bool {
-        let Selection::Ranges(read) = self else { return true };
-        let is_same_read = !read.is_backward && read.ranges.len() == 1;
-        *self = ReadSet::Range { range: read.ranges[0].clone(), max_rows: read.rows }.into();
-        is_same_read
     }
 }
 
@@ -561,10 +402,9 @@ impl From<ReadSet> for Selection {
     }
 }
 
-fn level_of(read_set: &ReadSet) -> u32 {
-    match read_set {
-        ReadSet::Keys(_) | ReadSet::Range { .. } | ReadSet::History { .. } => 1,
-        ReadSet::Cuts { .. } | ReadSet::Size(_) => 4,
+impl From<Vec<Write>> for Writes {
+    fn from(rows: Vec<Write>) -> Writes {
+        Writes { rows, ..Writes::default() }
     }
 }
 
@@ -585,9 +425,4 @@ impl Writes {
         stamp::check(&self.rows, &self.stamps)?;
         absent::keys(&self.rows, &self.absent)
     }
-}
-
-/// The error for terms that a server or a transport does not support.
-pub fn unsupported() -> Error {
-    Error::FailedPrecondition(format!("this request needs level {TERMS_LEVEL}: upgrade the server"))
 }

@@ -5,10 +5,6 @@
 //! a process or a thread has one fault at a time. Each crate declares its own faults in its module
 //! `plants`, so that a new one rebuilds only that crate and its users.
 
-#[cfg(feature = "plants")]
-pub use crate::released::plant::plant;
-pub use crate::released::plant::{Plant, planted};
-
 /// Whether this build can plant faults.
 pub const AVAILABLE: bool = cfg!(feature = "plants");
 

@@ -9,9 +9,8 @@
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::keys::{Key, KeyRange, Row, Value, key_after};
-use crate::operation::TERMS_LEVEL;
 use crate::page::{Page, Rows};
-use crate::reduction::{self, Reduction};
+use crate::reduction::Reduction;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -49,12 +48,6 @@ impl RangeRead {
     /// Whether the page may lack rows, or parts of them.
     pub fn is_sifted(&self) -> bool {
         !self.filter.is_empty() || self.reduction.is_some()
-    }
-
-    /// The level that a server needs for the terms.
-    pub fn level(&self) -> u32 {
-        let least = if self.filter.has_substrings() { reduction::LEVEL } else { TERMS_LEVEL };
-        self.reduction.as_deref().map_or(least, Reduction::level)
     }
 
     /// Asks for every row that passes the filter, because a folded page cannot be cut short.

@@ -13,11 +13,9 @@
 
 use crate::codec::{self, CodecError};
 use crate::keys::{Key, Value};
-use crate::vectors::{self, Query};
+use crate::vectors::Query;
 use serde::{Deserialize, Serialize};
 
-/// The level that a server needs to read a reduction, or a test for a substring.
-pub const LEVEL: u32 = 6;
 /// A reduced page ends when the server has examined this many bytes.
 pub const EXAMINED_BYTES_MAX: usize = 4 << 20;
 /// The most totals, and the most fields of an order.
@@ -63,7 +61,7 @@ pub enum Fold {
         /// The number of rows that the client keeps.
         rows: u32,
     },
-    /// A row is left out if `rows` others are certainly nearer. This needs [a newer level](vectors::LEVEL).
+    /// A row is left out if `rows` others are certainly nearer.
     Nearest {
         /// The field with the vector, or with its code.
         field: Field,
@@ -116,11 +114,6 @@ impl Reduction {
     /// The number of parts in a key.
     pub fn parts(&self) -> usize {
         self.shape.iter().map(|(_, parts)| usize::from(*parts)).sum()
-    }
-
-    /// The level that a server needs to read it.
-    pub fn level(&self) -> u32 {
-        if matches!(self.fold, Some(Fold::Nearest { .. })) { vectors::LEVEL } else { LEVEL }
     }
 
     /// Whether a client may send this.

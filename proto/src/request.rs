@@ -10,8 +10,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
 
-pub use crate::released::request::{Body, Request};
-
 /// A transaction's age, which is preserved across retries. A smaller value means an older
 /// transaction (X2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -10,14 +10,14 @@
 //! | `j` database:u32 | a dropped database, to be deleted (level 2) | `tables::databases` |
 //! | `j` database:u32 table:u32 … | the progress of a job (level 2) | `tables::jobs` |
 //! | `k` database:u32 | how long a database asks to keep old versions (level 2) | `tables::databases` |
-//! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
-//! | `w` database:u32 | the zone of a database's leaders; older programs never read it | `txn::client` |
+//! | `m` database:u32 name | a batch of schema statements | `tables` |
+//! | `w` database:u32 | the zone of a database's leaders | `txn::client` |
 //! | `i` | no row; the changes of a catalog lock it | `tables::lease` |
-//! | `v` number | an advisory lock; older programs never read it | `tables::lease` |
-//! | `x` table:u32 | the sample of a table; older programs never read it | `tables::samples` |
+//! | `v` number | an advisory lock | `tables::lease` |
+//! | `x` table:u32 | the sample of a table | `tables::samples` |
 //! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
 //! | `au` name | a user (level 5) | `access` |
-//! | `ay` time:u64 id:u64 | a change of a schema; older programs never read it | `access` |
+//! | `ay` time:u64 id:u64 | a change of a schema | `access` |
 //! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
 //! | `z` attempt number:u32 | a staged portion; never in the root group (level 7) | `txn::server` |

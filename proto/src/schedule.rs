@@ -7,9 +7,6 @@ use crate::root_rows;
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
-/// The level that a universe needs for a schedule.
-pub const LEVEL: u32 = 6;
-
 /// A schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]

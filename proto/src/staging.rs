@@ -13,10 +13,6 @@ use crate::{Command, Key, KeyRange, TxnId, root_rows};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The level of these entries, and of the terms that came with them.
-pub const LEVEL: u32 = 7;
-/// The level of the steps that keep a record of each portion (Z21, Z22).
-pub const RECORDS_LEVEL: u32 = 8;
 /// The first byte of a step, without and with records. An older program reports it as newer (E5).
 const VERSION: u8 = 3;
 const RECORDS_VERSION: u8 = 4;
@@ -40,15 +36,9 @@ pub struct Step {
     /// The change of its portions.
     pub action: Action,
     /// Whether the attempt has a record of each portion. Its portions may then be written in any order.
+    /// Only entries of level 7 lack them.
     #[serde(skip)]
     pub has_records: bool,
-}
-
-impl Step {
-    /// The level that a universe needs for the entry.
-    pub fn level(&self) -> u32 {
-        if self.has_records { RECORDS_LEVEL } else { LEVEL }
-    }
 }
 
 /// The kinds of steps. A repeated one changes nothing.

@@ -15,7 +15,7 @@
 //!
 //! Groups lock the written keys before the commit timestamp is chosen. The final value of a stamped
 //! key is still unknown at that point, so the group locks the range of all its possible values
-//! ([`span`]). Stamps in keys require level 4.
+//! ([`span`]).
 
 use crate::directory::{TAG_NANOS, TAG_TIMESTAMP};
 use crate::error::Error;
@@ -189,11 +189,6 @@ pub fn spans<'w>(
     })
 }
 
-/// Returns the level required by a message with these stamps.
-pub(crate) fn level(stamps: &[Stamps]) -> u32 {
-    if stamps.iter().any(|stamps| is_in_key(&stamps.places)) { 4 } else { 3 }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -236,7 +231,6 @@ mod tests {
         fill(&mut writes, &stamps, Timestamp::from_micros(77));
         assert_eq!(writes[0].key, events(77, 77));
         assert_eq!(writes[0].value.as_deref(), Some(&[0, 77, 0, 0, 0, 0, 0, 0, 0][..]));
-        assert_eq!((level(&stamps), level(&[])), (4, 3));
     }
 
     #[test]

@@ -10,9 +10,6 @@
 //!      └───── by number ◄── one read ═══════════════════════════ one write ◄───────┘ order
 //! ```
 //!
-//! Servers from earlier releases do not support [`frames`](crate::frames), so calls to them use
-//! gRPC.
-//!
 //! ## Large messages
 //! A frame holds at most [`CONTENT_BYTES_MAX`] bytes, so that no message is stuck behind another
 //! for long. A larger request is sent as a gRPC call, on a second connection that is opened when

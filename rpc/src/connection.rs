@@ -1,6 +1,5 @@
 //! Connections for calls: one for each [`Target`], opened on the first call to that target. A
-//! connection carries frames, or gRPC if the server does not support frames (`calls.rs`). Requests
-//! that are too large for a frame use a second connection.
+//! connection carries frames (`calls.rs`). Larger requests use gRPC on a second connection.
 //!
 //! An unreachable node costs one attempt of at most [`DIAL_WITHIN`], not one per call. Concurrent
 //! calls wait for the same attempt. After a failure, calls fail immediately until the next attempt
@@ -10,23 +9,19 @@
 //! connection attempts get three round trips beyond their time limits.
 //!
 //! ## Levels
-//! Every reply announces the newest level that the server reads (E2). If a request or its reply
+//! Every reply announces the newest level that the server reads (E2). If a request
 //! needs more than the open connection has announced, the call first asks the server for the time.
 //! So any request can be the first on a connection.
 //!
 //! ## What a failure means
 //! A caller must know whether its request may have been executed (X9, X11):
 //!
-//! | what happened | [`try_ask`](Connections::try_ask), [`control`](Connections::control) | [`ask`](Connections::ask) |
+//! | what happened | [`call_group`](Connections::call_group), [`control`](Connections::control) | [`send`](Connections::send) |
 //! |---|---|---|
 //! | no connection, or it broke before the request was sent | [`CallError::Unreachable`]: not executed | `NotLeader { hint: None }`: ask another node |
 //! | the node replied with an error | [`CallError::Refused`] | that error |
 //! | the request's version or size is invalid | [`CallError::Refused`]: not executed | that error |
-//! | the connection broke later, the time limit passed, or any other failure | [`CallError::Lost`]: unknown | does not complete |
-//!
-//! `ask` follows the contract of `txn::client::Transport`: after a lost request or reply the future
-//! never completes, because a missing reply does not mean that the request failed. The router has
-//! its own timeouts, and retries requests where that is safe.
+//! | the connection broke later, the time limit passed, or any other failure | [`CallError::Lost`]: unknown | `None` |
 
 use crate::calls::{Client, Procedure, fits};
 use crate::delays;
@@ -137,15 +132,6 @@ struct Inner {
 
 /// Decides by a server's map whether its groups may get requests.
 type Vet = Box<dyn Fn(&UniverseMap) -> Result<(), Error> + Send + Sync>;
-
-/// The levels that a call needs.
-#[derive(Clone, Copy)]
-struct Needs {
-    /// The level of the request. An older server does not get the request.
-    request: u32,
-    /// The level that the reply may have, if it is above that of the request.
-    reply: u32,
-}
 
 type Targets = Mutex<BTreeMap<Target, Arc<Entry>>>;
 
@@ -279,13 +265,13 @@ impl Connections {
     /// # Errors
     /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses.
     #[doc(hidden)]
-    pub async fn call_group(
+    pub fn call_group(
         &self,
         to: &Target,
         call: Call,
         within: Duration,
-    ) -> Result<Reply, CallError> {
-        self.ask_group(to, &call.into_message(), within).await
+    ) -> BoxFuture<'static, Result<Reply, CallError>> {
+        self.ask_group(to, &call.into_message(), within).boxed()
     }
 
     /// Asks a node whether it can replace another one.
@@ -303,7 +289,7 @@ impl Connections {
         Ok(Readiness::from_message(answer)?)
     }
 
-    pub(crate) fn ask_group<W: Encoded>(
+    fn ask_group<W: Encoded>(
         &self,
         to: &Target,
         request: &W,
@@ -311,7 +297,7 @@ impl Connections {
     ) -> impl Future<Output = Result<Reply, CallError>> + use<W> {
         let traceparent = self.inner.traceparent();
         let sealed = self.inner.seal(request).map(|envelope| Envelope { traceparent, ..envelope });
-        let needs = Needs { request: request.level(), reply: 1 };
+        let needs = request.level();
         self.clone().call(Procedure::Ask, to.clone(), sealed, needs, within)
     }
 
@@ -326,9 +312,7 @@ impl Connections {
         request: &ControlRequest,
         within: Duration,
     ) -> BoxFuture<'static, Result<ControlReply, CallError>> {
-        // A server answers at the level of the request, and `JoinedAt` needs level 2.
-        let reply = if matches!(request, ControlRequest::Join(_)) { 2 } else { 1 };
-        let needs = Needs { request: request.level(), reply };
+        let needs = request.level();
         let (inner, entry) = (self.inner.clone(), self.inner.entry(to, false));
         let (sealed, within) = (inner.seal(request), within.saturating_add(entry.extra_time()));
         let call = self.clone().call(Procedure::Control, to.clone(), sealed, needs, within);
@@ -357,7 +341,7 @@ impl Connections {
         procedure: Procedure,
         to: Target,
         sealed: Result<Envelope, SealError>,
-        needs: Needs,
+        needs: u32,
         within: Duration,
     ) -> Result<T, CallError> {
         let mut envelope = sealed.map_err(|why| unsent(&to, why))?;
@@ -389,10 +373,10 @@ impl Connections {
 
     /// Returns the newest level that both programs read. Asks the server, unless the announced
     /// level is enough for the call.
-    async fn level_for(&self, to: &Target, needs: Needs, until: Instant) -> Result<u32, CallError> {
+    async fn level_for(&self, to: &Target, needs: u32, until: Instant) -> Result<u32, CallError> {
         let Versions { min, max } = self.inner.versions;
         let mut level = self.speaks(to).clamp(min, max);
-        if level < needs.request.max(needs.reply).min(max) {
+        if level < needs.min(max) {
             let question = self.inner.seal(&ControlRequest::Now);
             let question = Envelope { version: level, ..question.map_err(|why| unsent(to, why))? };
             let answer = self.deliver(Procedure::Control, to, &question, until).await;
@@ -403,8 +387,8 @@ impl Connections {
             })?;
             level = speaks(&answer).clamp(min, max);
         }
-        if level < needs.request {
-            let why = TooNew { needs: needs.request, reads: level };
+        if level < needs {
+            let why = TooNew { needs, reads: level };
             return Err(unsent(to, SealError::TooNew(why)));
         }
         Ok(level)
@@ -483,7 +467,7 @@ impl Connections {
 }
 
 /// Returns the reply or the error, or `None` if the request may have been executed without a reply.
-pub(crate) fn unless_lost(answer: Result<Reply, CallError>) -> Option<Result<Reply, Error>> {
+fn unless_lost(answer: Result<Reply, CallError>) -> Option<Result<Reply, Error>> {
     match answer {
         Err(CallError::Lost { .. }) => None,
         answer => Some(answer.map_err(Error::from)),
@@ -637,3 +621,6 @@ impl Entry {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -7,6 +7,7 @@
 
 use crate::calls::{Client, FrameClient};
 use crate::frames::{Protocol, ask_for_frames};
+use crate::hello::too_old;
 use crate::security::{Security, explain, node_name};
 use crate::stream::{Stream, TLS_ALERT, set_options};
 use crate::wire::meridian_client::MeridianClient;
@@ -80,15 +81,7 @@ pub(crate) struct Dialled<C> {
 
 pub(crate) type GrpcClient = Box<MeridianClient<Channel>>;
 
-/// An open connection. It uses frames if the server supports them, and otherwise gRPC.
-pub(crate) enum Opened {
-    /// The server has agreed to frames.
-    Frames(Monitored),
-    Grpc(Dialled<GrpcClient>),
-}
-
-/// Makes one attempt to open a connection for a protocol, with the timeout `within`. If the server
-/// does not support the protocol, falls back to gRPC.
+/// Makes one attempt to open a connection with frames, with the timeout `within`.
 ///
 /// # Errors
 /// Returns a human-readable reason. No request was sent.
@@ -97,20 +90,17 @@ pub(crate) async fn dial(
     security: &Security,
     protocol: Protocol,
     within: Duration,
-) -> Result<Opened, String> {
-    let dialled = timeout(within, async {
-        if protocol != Protocol::Http {
-            let mut stream = open(to, security).await?;
-            let knows_frames = ask_for_frames(&mut stream, protocol).await;
-            let reason =
-                |error: io::Error| stream.state.broken().unwrap_or_else(|| explain(&error));
-            if knows_frames.map_err(reason)? {
-                return Ok(Opened::Frames(stream));
-            }
+) -> Result<Monitored, String> {
+    limited(within, async {
+        let mut stream = open(to, security).await?;
+        let knows_frames = ask_for_frames(&mut stream, protocol).await;
+        let reason = |error: io::Error| stream.state.broken().unwrap_or_else(|| explain(&error));
+        if !knows_frames.map_err(reason)? {
+            return Err(too_old("it is not a Meridian server's port, or the server"));
         }
-        connect(to, security).await.map(Opened::Grpc)
-    });
-    dialled.await.unwrap_or_else(|_| Err(format!("no answer within {} ms", within.as_millis())))
+        Ok(stream)
+    })
+    .await
 }
 
 /// Like [`dial`], but opens a connection for calls. With `is_for_large`, the connection uses gRPC,
@@ -124,15 +114,21 @@ pub(crate) async fn dial_for_calls(
     is_for_large: bool,
     within: Duration,
 ) -> Result<Dialled<Client>, String> {
-    let protocol = if is_for_large { Protocol::Http } else { Protocol::Calls };
-    Ok(match dial(to, security, protocol, within).await? {
-        Opened::Frames(stream) => {
-            let state = stream.state.clone();
-            let client = Client::Frames(FrameClient::start(stream, state.clone()).into());
-            Dialled { client, state }
-        }
-        Opened::Grpc(Dialled { client, state }) => Dialled { client: Client::Grpc(client), state },
-    })
+    if is_for_large {
+        let Dialled { client, state } = limited(within, connect(to, security)).await?;
+        return Ok(Dialled { client: Client::Grpc(client), state });
+    }
+    let stream = dial(to, security, Protocol::Calls, within).await?;
+    let state = stream.state.clone();
+    Ok(Dialled { client: Client::Frames(FrameClient::start(stream, state.clone()).into()), state })
+}
+
+async fn limited<T>(
+    within: Duration,
+    attempt: impl Future<Output = Result<T, String>>,
+) -> Result<T, String> {
+    let late = |_| Err(format!("no answer within {} ms", within.as_millis()));
+    timeout(within, attempt).await.unwrap_or_else(late)
 }
 
 async fn connect(to: &Target, security: &Security) -> Result<Dialled<GrpcClient>, String> {

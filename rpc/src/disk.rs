@@ -28,7 +28,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// the disk's size before and after, in bytes.
 ///
 /// # Errors
-/// See [`CallError`]. A server of an earlier release refuses the request.
+/// See [`CallError`].
 pub async fn compact(
     to: &Target,
     security: &Security,
@@ -44,9 +44,6 @@ pub async fn compact(
     };
     let refused = |reason| CallError::Refused(Error::FailedPrecondition(reason));
     Err(match status.code() {
-        Code::Unimplemented => refused(format!(
-            "{to} runs an earlier release, which cannot compact on request: upgrade the server"
-        )),
         Code::FailedPrecondition => refused(status.message().to_owned()),
         _ => {
             let reason = dialled.state.broken().unwrap_or_else(|| status.message().to_owned());

@@ -67,7 +67,8 @@ pub(crate) fn open_with<T>(
     decode: fn(&[u8]) -> Result<T, CodecError>,
 ) -> Result<T, Status> {
     let version = envelope.version;
-    if !ours.has(version) {
+    // The first envelope of release 0.1.6 has the version 1, so a lower version says nothing.
+    if version > ours.max {
         return Err(Status::failed_precondition(format!(
             "version {version} is not supported, only {} to {}: upgrade the older program",
             ours.min, ours.max
@@ -88,12 +89,12 @@ mod tests {
     #[test]
     fn envelopes_of_other_versions_and_damaged_ones_are_refused() {
         let words = ControlRequest::Clock("jump".into());
-        let sealed = seal(&words, 1, OURS).expect("small");
+        let sealed = seal(&words, OURS.min, OURS).expect("small");
         assert_eq!(open::<ControlRequest>(&sealed, OURS).expect("ours"), words);
-        let newer = Envelope { version: 9, ..sealed.clone() };
+        let newer = Envelope { version: 99, ..sealed.clone() };
         let status = open::<ControlRequest>(&newer, OURS).expect_err("newer");
         assert_eq!(status.code(), Code::FailedPrecondition);
-        assert!(status.message().contains("version 9"));
+        assert!(status.message().contains("version 99"));
         let damaged = Envelope { body: sealed.body.slice(..2), ..sealed };
         assert_eq!(
             open::<ControlRequest>(&damaged, OURS).expect_err("damaged").code(),
@@ -104,7 +105,7 @@ mod tests {
     #[test]
     fn too_large_messages_are_refused() {
         let words = ControlRequest::Clock("x".repeat(MESSAGE_BYTES_MAX));
-        let refused = seal(&words, 1, OURS).expect_err("too large");
+        let refused = seal(&words, OURS.min, OURS).expect_err("too large");
         assert!(matches!(refused, SealError::TooLarge(length) if length > MESSAGE_BYTES_MAX));
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::wire;
 use proto::NodeId;
+use proto::level::{NEWEST, OLDEST, OLDEST_RELEASE};
 
 /// A range of versions. A version defines the encoding of `proto::codec` and the meaning of
 /// messages.
@@ -15,18 +16,18 @@ pub struct Versions {
 
 impl Versions {
     /// The versions that this program supports.
-    pub const OURS: Versions = Versions { min: 1, max: proto::level::NEWEST };
+    pub const OURS: Versions = Versions { min: OLDEST, max: NEWEST };
 
     /// The newest version that is in both ranges, if any.
     pub fn common(self, other: Versions) -> Option<u32> {
         let newest = self.max.min(other.max);
         (newest >= self.min.max(other.min)).then_some(newest)
     }
+}
 
-    /// Whether the version is supported.
-    pub fn has(self, version: u32) -> bool {
-        (self.min..=self.max).contains(&version)
-    }
+/// The reason to refuse a program from before the previous release.
+pub(crate) fn too_old(who: impl std::fmt::Display) -> String {
+    format!("{who} is older than Meridian {OLDEST_RELEASE}: upgrade it")
 }
 
 /// The information that a node sends about itself when a link is opened.
@@ -100,6 +101,9 @@ impl Hello {
             let here = &self.address;
             let there = &other.address;
             return Err(format!("both are {me}: one at {here}, one at {there}"));
+        }
+        if other.versions.max < OLDEST {
+            return Err(too_old(it));
         }
         self.versions.common(other.versions).ok_or_else(|| {
             let ours = self.versions;

@@ -8,12 +8,12 @@
 //! ```text
 //!     node 3                                              node 1
 //!   ┌──────────────┐   Link: Hello, then frames of       ┌──────────────┐
-//!   │ Links::send ─┼──► messages of all groups ─────────►│ Handler::    │
+//!   │ Links::send ─┼──► messages of all groups ─────────►│ Backend::    │
 //!   │              │◄── both ways, two streams ──────────┤   deliver    │
 //!   └──────────────┘                                     │              │
 //!     client                                             │              │
-//!   ┌──────────────┐   Ask: one Request, one Reply       │ Handler::    │
-//!   │ Connections ─┼────────────────────────────────────►│   ask        │
+//!   ┌──────────────┐   Ask: one Call, one Reply          │ Backend::    │
+//!   │ Connections ─┼────────────────────────────────────►│   serve      │
 //!   │              │   Control: about the universe       │   control    │
 //!   └──────────────┘                                     └──────────────┘
 //! ```
@@ -25,12 +25,12 @@
 //!   behind large ones. Sending never blocks: if there is no link, or its queue is full, a message
 //!   is dropped and counted. The connection's flow control limits how fast the queue drains.
 //! - [`connection`]: calls, and whether a call without a reply may have been executed (X9, X11).
-//! - `calls`: requests and replies as numbered frames, and when gRPC is used instead.
+//! - `calls`: requests and replies as numbered frames, and gRPC for large requests.
 //! - `frames`: the frame format for calls and links, and how both ends negotiate it.
 //! - `disk`: a second gRPC service on the same port, which compacts a server's disk.
 //! - `question`: a third one, for users and the console.
 //! - [`faults`]: injects loss, duplication, reordering and delay.
-//! - [`server`]: the service, and the [`Handler`] behind it.
+//! - [`server`]: the service, and the [`Backend`] behind it.
 //! - [`trace`]: a request's trace context, for the server log.
 //! - [`wire`]: the code generated from `proto/meridian.proto`.
 //!
@@ -68,7 +68,6 @@ mod limit;
 pub mod links;
 #[doc(hidden)]
 pub mod question;
-mod released;
 pub mod security;
 pub mod server;
 mod socket;
@@ -87,10 +86,10 @@ pub use hello::{Hello, Versions};
 pub use limit::ConnectionLimit;
 pub use links::{Links, LinksConfig};
 pub use security::{Caller, Security};
-pub use server::{Handler, Server};
+pub use server::{Backend, Server};
 #[doc(hidden)]
 pub use socket::Socket;
-/// The attribute macro required to implement [`Handler`].
+/// The attribute macro required to implement [`Backend`].
 pub use tonic::async_trait;
 
 /// The code generated from `proto/meridian.proto`.

@@ -9,10 +9,7 @@
 //! that may overtake them ([`Links::send_ahead`]) use the second stream. Without it, a leader's
 //! heartbeats could wait behind a multi-megabyte row, and the leader would lose its lease.
 //!
-//! Each stream has its own connection, which uses the transport in `framed.rs`. If either node does
-//! not support that transport, both streams share one gRPC connection. The oldest releases support
-//! only the first stream, and receive everything on it. The nodes choose the transport for each new
-//! link, so upgrading the older node takes effect with the next link.
+//! Each stream has its own connection (`framed.rs`).
 //!
 //! While a link is up, the messages on each stream arrive intact and in order. When it breaks,
 //! messages in transit are lost. The protocols that use links tolerate that, so links never resend
@@ -30,24 +27,23 @@ mod frame;
 mod framed;
 mod outbound;
 mod peer;
-mod transport;
 
 pub(crate) use framed::serve;
-pub use outbound::{Frames, QueueLimits};
-pub(crate) use transport::Incoming;
+pub use outbound::QueueLimits;
 
 use crate::MESSAGE_BYTES_MAX;
 use crate::faults::{Faults, Treatment};
 use crate::hello::Hello;
-use crate::security::{Caller, Security};
+use crate::security::{Caller, Security, explain};
 use crate::server::Backend;
 use crate::wire::{self, Frame};
 use bytes::Bytes;
 use delay::{Delayed, Message};
 use frame::messages;
+use framed::Reader;
 use outbound::Outbound;
 use parking_lot::RwLock;
-use peer::{LinkId, Peer};
+use peer::Peer;
 use proto::NodeId;
 use proto::control::PeerReport;
 use proto::level::{Encoded, encode_for};
@@ -125,7 +121,7 @@ struct Peers {
 /// A stream's identity, as stated in the Hellos.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct StreamId {
-    /// [`FIRST`], [`SECOND`], or 0 for the only stream of an older program.
+    /// [`FIRST`] or [`SECOND`].
     stream: u32,
     /// A random number that identifies the link. Both of its streams have the same number.
     link: u64,
@@ -134,8 +130,7 @@ struct StreamId {
 impl Links {
     /// Creates the links of the node that `me` describes; no link is open yet. `handler` receives
     /// the messages, and accepts or rejects other nodes' Hellos. Runs on the current Tokio runtime.
-    #[doc(hidden)]
-    pub fn with_backend(
+    pub fn new(
         me: Hello,
         security: Security,
         handler: Arc<dyn Backend>,
@@ -224,8 +219,7 @@ impl Links {
 
     /// The newest level that a node reads. Without a link this is the oldest level, because a link
     /// to an older program may open at any time.
-    #[doc(hidden)]
-    pub fn level(&self, to: NodeId) -> u32 {
+    fn level(&self, to: NodeId) -> u32 {
         let link = self.inner.peers.read().all.get(&to).and_then(|peer| peer.link());
         link.map_or(self.inner.me.versions.min, |link| link.level.load(Ordering::Relaxed))
     }
@@ -259,23 +253,18 @@ impl Links {
         }
     }
 
-    /// Accepts a stream that another node has opened: reads its Hello, and returns the frames to
-    /// send.
+    /// Accepts a stream that another node has opened: reads its Hello, and returns its send queue.
     ///
     /// # Errors
     /// Returns a reason that is worded to make sense in either node's log.
-    pub(crate) async fn accept(
-        &self,
-        caller: &Caller,
-        incoming: Incoming,
-    ) -> Result<Frames, String> {
+    async fn accept(&self, caller: &Caller, incoming: Reader) -> Result<Arc<Outbound>, String> {
         let outbound = self.inner.accept(caller, incoming).await.inspect_err(|reason| {
             tracing::warn!(peer = %caller.address(), "link refused: {reason}");
         })?;
         if let Some(refusal) = caller.refusal() {
             refusal.keep_open();
         }
-        Ok(Frames(outbound))
+        Ok(outbound)
     }
 }
 
@@ -283,10 +272,10 @@ impl Inner {
     async fn accept(
         self: &Arc<Self>,
         caller: &Caller,
-        mut incoming: Incoming,
+        mut incoming: Reader,
     ) -> Result<Arc<Outbound>, String> {
         let first = timeout(HELLO_TIMEOUT, incoming.next()).await;
-        let (hello, id) = parse_hello(first.map_err(|_| "no Hello in time")??)?;
+        let (hello, id) = parse_hello(first.map_err(|_| "no Hello in time")?)?;
         let node = hello.node;
         caller.may_speak_as(node)?;
         self.check_hello(&hello)?;
@@ -296,18 +285,13 @@ impl Inner {
         let peer = self.peer(node);
         let stream = if id.stream == SECOND { SECOND } else { FIRST };
         let outbound = self.outbound(&peer, StreamId { stream, ..id });
-        let link_id = match incoming {
-            Incoming::Frames(_) => LinkId::Number(id.link),
-            Incoming::Grpc(_) => LinkId::Address(caller.address()),
-        };
         let link = if stream == SECOND {
-            let link = peer.link_with(link_id).ok_or("a second stream without a first")?;
+            let link = peer.link_with(id.link).ok_or("a second stream without a first")?;
             link.set_second(outbound.clone())?;
             link
         } else {
-            self.register(&peer, &hello, &outbound, Some(link_id))?;
-            let frames = matches!(incoming, Incoming::Frames(_));
-            tracing::info!(peer = %node, address = %caller.address(), frames, "link accepted");
+            self.register(&peer, &hello, &outbound, Some(id.link))?;
+            tracing::info!(peer = %node, address = %caller.address(), "link accepted");
             outbound.clone()
         };
         let reader = self.clone();
@@ -341,7 +325,7 @@ impl Inner {
         peer: &Peer,
         hello: &Hello,
         link: &Arc<Outbound>,
-        id: Option<LinkId>,
+        id: Option<u64>,
     ) -> Result<(), String> {
         link.level.store(self.me.meet(hello)?, Ordering::Relaxed);
         peer.register(&hello.instance, link.clone(), id)?;
@@ -387,13 +371,13 @@ impl Inner {
         peer: &Peer,
         link: &Arc<Outbound>,
         own: &Outbound,
-        mut incoming: Incoming,
+        mut incoming: Reader,
     ) -> String {
         let reading = async {
             loop {
                 let frame = match incoming.next().await {
                     Ok(frame) => frame,
-                    Err(reason) => return reason,
+                    Err(error) => return explain(&error),
                 };
                 match messages(frame) {
                     Ok(messages) => {
@@ -419,7 +403,8 @@ impl Inner {
 }
 
 /// Extracts the Hello, which must be in a stream's first frame.
-fn parse_hello(frame: Frame) -> Result<(Hello, StreamId), String> {
+fn parse_hello(frame: std::io::Result<Frame>) -> Result<(Hello, StreamId), String> {
+    let frame = frame.map_err(|error| explain(&error))?;
     let hello = frame.hello.ok_or("the stream begins without a Hello")?;
     let id = StreamId { stream: hello.stream, link: hello.link };
     Ok((Hello::from_wire(hello), id))

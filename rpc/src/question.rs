@@ -25,7 +25,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 /// The maximum size of an answer, in bytes.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// Asks a server of the universe `cluster`. Returns `None` if it runs an earlier release.
+/// Asks a server of the universe `cluster`.
 ///
 /// # Errors
 /// See [`CallError`].
@@ -35,7 +35,7 @@ pub async fn ask(
     cluster: &str,
     text: String,
     within: Duration,
-) -> Result<Option<String>, CallError> {
+) -> Result<String, CallError> {
     let began = Instant::now();
     let mut line = Line::open(to, security, within).await?;
     line.ask(cluster, text, within.saturating_sub(began.elapsed())).await
@@ -74,15 +74,14 @@ impl Line {
         cluster: &str,
         text: String,
         within: Duration,
-    ) -> Result<Option<String>, CallError> {
+    ) -> Result<String, CallError> {
         let Dialled { client, state } = &self.dialled;
         let mut client =
             QuestionsClient::new(client.clone()).max_decoding_message_size(ANSWER_BYTES_MAX);
         let asked = client.ask(Question { cluster: cluster.to_owned(), text });
         let lost = |reason| CallError::Lost { to: self.to.clone(), reason };
         match timeout(within, asked).await.map_err(|_| lost(late(within)))? {
-            Ok(answer) => Ok(Some(answer.into_inner().text)),
-            Err(status) if status.code() == Code::Unimplemented => Ok(None),
+            Ok(answer) => Ok(answer.into_inner().text),
             Err(status) if status.code() == Code::FailedPrecondition => {
                 Err(Error::FailedPrecondition(status.message().to_owned()).into())
             }

@@ -1,5 +1,5 @@
-//! The service, on one port for nodes, clients and operators. Requests and links arrive as frames
-//! or over gRPC.
+//! The service, on one port for nodes, clients and operators. Links and most requests arrive as
+//! frames, and large requests over gRPC.
 
 use crate::accept::{Accepted, Plaintext, accept, certified};
 use crate::calls::{self, CALLS_MAX, Procedure};
@@ -7,9 +7,9 @@ use crate::dial::{CONNECTION_WINDOW_BYTES, PING_ANSWER, PING_EVERY, STREAM_WINDO
 use crate::dispatch::Dispatch;
 use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX, SealError, open_with, seal, speaks};
 use crate::frames::Protocol;
-use crate::hello::{Hello, Versions};
+use crate::hello::{Hello, Versions, too_old};
 use crate::limit::{ConnectionLimit, ExcessConnection};
-use crate::links::{self, Frames, Incoming, Links};
+use crate::links::{self, Links};
 use crate::security::{Caller, Security};
 use crate::trace;
 use crate::wire::meridian_server::{Meridian, MeridianServer};
@@ -19,10 +19,9 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use proto::codec::CodecError;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::Encoded;
+use proto::level::{Encoded, OLDEST};
 use proto::operation::{Call, NodeOperation, Operation, Readiness};
 use proto::request::Reply;
-use proto::staging;
 use proto::{Error, NodeId};
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -43,8 +42,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of clients that are noted for one connection. A process usually has one.
 const LOCKERS_MAX: usize = 1_024;
-
-pub use crate::released::Handler;
 
 /// The clients that have read under locks through one connection.
 pub(crate) type Lockers = Mutex<BTreeSet<u64>>;
@@ -77,7 +74,9 @@ pub trait Backend: Send + Sync + 'static {
     async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error>;
 
     /// Reports whether this node can replace another one.
-    async fn readiness(&self) -> Result<Readiness, Error>;
+    async fn readiness(&self) -> Result<Readiness, Error> {
+        Ok(Readiness::default())
+    }
 
     /// Decides whether a caller may make a request (U11). The error becomes the reply.
     async fn permit(&self, caller: &Caller, asked: Asked<'_>) -> Result<(), Error> {
@@ -112,7 +111,7 @@ pub trait Backend: Send + Sync + 'static {
     /// Programs that can read only lower levels are refused, because they might receive data that
     /// they cannot read.
     fn level(&self) -> u32 {
-        1
+        OLDEST
     }
 
     /// Decides whether to accept a link from a node. Called after its universe and versions have
@@ -249,16 +248,14 @@ pub(crate) struct Service {
 
 #[async_trait]
 impl Meridian for Service {
-    type LinkStream = Frames;
+    type LinkStream = futures::stream::Empty<Result<Frame, Status>>;
 
+    /// Only old programs open links over gRPC. They show the reason in their log.
     async fn link(
         &self,
-        request: tonic::Request<Streaming<Frame>>,
-    ) -> Result<Response<Frames>, Status> {
-        let caller = caller(&request)?.clone();
-        let incoming = Incoming::Grpc(Box::new(request.into_inner()));
-        let frames = self.links.accept(&caller, incoming).await;
-        frames.map(Response::new).map_err(Status::failed_precondition)
+        _: tonic::Request<Streaming<Frame>>,
+    ) -> Result<Response<Self::LinkStream>, Status> {
+        Err(Status::failed_precondition(too_old("the connecting server")))
     }
 
     async fn ask(&self, request: tonic::Request<Envelope>) -> Result<Response<Envelope>, Status> {
@@ -395,19 +392,18 @@ impl Service {
         decode: fn(&[u8]) -> Result<T, CodecError>,
     ) -> Result<(T, ReplyEncoder), Status> {
         let ours = self.links.hello().versions;
+        let (universe, theirs) = (self.handler.level(), speaks(envelope));
+        if theirs < ours.min {
+            return Err(Status::failed_precondition(too_old("the calling program")));
+        }
         let request = open_with(envelope, ours, decode)?;
-        let universe = self.handler.level();
-        let theirs = speaks(envelope);
-        // Levels 7 and 8 change what servers store. A table that needs one refuses an older client by itself.
-        let is_of_servers = (staging::LEVEL..=staging::RECORDS_LEVEL).contains(&universe);
-        let needed = if is_of_servers { staging::LEVEL - 1 } else { universe };
-        if theirs < needed && !self.is_foreign(envelope) {
+        if theirs < universe && !self.is_foreign(envelope) {
             return Err(Status::failed_precondition(format!(
                 "this universe has data of level {universe}, and the caller reads up to {theirs}: upgrade \
                  the caller"
             )));
         }
-        Ok((request, ReplyEncoder { level: envelope.version, ours }))
+        Ok((request, ReplyEncoder { level: envelope.version.max(ours.min), ours }))
     }
 
     /// The reason to refuse a caller whose connection is over the limit.
@@ -451,7 +447,8 @@ impl ReplyEncoder {
                 SealError::TooNew(why) => format!("the answer cannot be sent: {why}"),
             };
             let refusal = Err::<T, Error>(Error::FailedPrecondition(reason));
-            seal(&refusal, self.level, self.ours).expect("a refusal is small, and of level 1")
+            seal(&refusal, self.level, self.ours)
+                .expect("a refusal is small, and everyone reads it")
         })
     }
 }
@@ -524,7 +521,7 @@ mod tests {
     #[test]
     fn an_answer_that_is_too_large_becomes_a_refusal() {
         let answer = Ok(ControlReply::Locks("x".repeat(MESSAGE_BYTES_MAX)));
-        let encoder = ReplyEncoder { level: 1, ours: Versions::OURS };
+        let encoder = ReplyEncoder { level: OLDEST, ours: Versions::OURS };
         let answer: Result<ControlReply, Error> =
             open(&encoder.encode(&answer), Versions::OURS).expect("sealed");
         assert!(

@@ -1,25 +1,19 @@
-//! A message between servers, with what the frozen [`Message`] has no field for.
+//! A message between servers, with the pace and the run of its sender.
 
 use crate::peers::Run;
 use crate::server::Message;
 use proto::codec::CodecError;
-use proto::extended::Extended;
+use proto::codec::Extended;
 use proto::level::Encoded;
 use serde::{Deserialize, Serialize};
 
 /// What a server says about its timing with each message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Pace {
     /// A vote that the message grants lasts at least this long (L8).
     pub vote_ms: u32,
     /// The longest round trip that the sender has measured itself. Only leaders can measure.
     pub round_trip_ms: u32,
-}
-
-impl Pace {
-    /// The level that a server needs to read a pace.
-    pub const LEVEL: u32 = 6;
 }
 
 /// An addition to a message, as it is sent.
@@ -31,14 +25,13 @@ enum Extra {
 
 /// A message and the pace of its sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Envelope {
     /// The message.
     pub message: Message,
-    /// `None` from or to an older program. Its votes last [`lease_ms`](crate::Settings::lease_ms),
+    /// Without it, a vote lasts [`lease_ms`](crate::Settings::lease_ms),
     /// and no vote is shorter. So it is always safe to leave the pace out.
     pub pace: Option<Pace>,
-    /// The sender's run (Y2). `None` within a process, and from or to an older program.
+    /// The sender's run (Y2). `None` within a process.
     pub run: Option<Run>,
 }
 
@@ -46,12 +39,6 @@ impl Envelope {
     /// Puts a message into an envelope.
     pub fn new(message: Message, pace: Pace) -> Envelope {
         Envelope { message, pace: Some(pace), run: None }
-    }
-
-    /// Removes what a program of this level cannot read (E2).
-    #[must_use]
-    pub fn for_level(self, level: u32) -> Envelope {
-        if level >= Pace::LEVEL { self } else { self.message.into() }
     }
 
     /// Decodes a message with or without extras.
@@ -78,10 +65,6 @@ impl From<Message> for Envelope {
 }
 
 impl Encoded for Envelope {
-    fn level(&self) -> u32 {
-        if self.pace.is_some() || self.run.is_some() { Pace::LEVEL } else { self.message.level() }
-    }
-
     fn encoded(&self) -> Vec<u8> {
         let extras = self.pace.map(Extra::Pace).into_iter().chain(self.run.map(Extra::Run));
         Extended::new(&self.message, extras.collect()).encode()

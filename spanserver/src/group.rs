@@ -349,9 +349,6 @@ impl Group {
         if let Some(error) = refusal {
             return out.reply.push(Answer { id, result: Err(error), lease_end: None });
         }
-        if self.levels.universe >= staging::RECORDS_LEVEL {
-            self.manager.allow_records();
-        }
         let mut fx = Effects::default();
         self.manager.call(now, id, (ballot, deadline), operation, &mut fx);
         self.carry_out(fx, out, mine);
@@ -624,12 +621,6 @@ impl Group {
         if self.manager.serving().is_some() {
             self.manager.lease(end);
         } else if self.replica.opened() && now.before(end) && !self.replica.is_witness() {
-            for staged in self.manager.staged().values() {
-                // The entries that prove this level may have left the log.
-                let level =
-                    if staged.has_records() { staging::RECORDS_LEVEL } else { staging::LEVEL };
-                self.levels.universe = self.levels.universe.max(level);
-            }
             self.manager.lead(ballot, start, end);
         }
     }

@@ -7,13 +7,13 @@ mod samples;
 use crate::meta::{Applied, Identity};
 use crate::{Envelope, Message, Pace};
 use paxos::{Base, Configuration, Entry, HardState, Position};
+use proto::codec;
 use proto::command::{Command, PrepareRecord, Retention};
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::Encoded;
 use proto::operation::{Call, Selection};
 use proto::ranges::RangeRead;
-use proto::released::messages::Term;
-use proto::request::{Certificate, Reply, Request};
+use proto::request::{Certificate, Reply};
 use proto::stamp::Stamps;
 use proto::universe::{Descriptor, Founding, NodeInfo, PlacementOptions, UniverseMap};
 use proto::{Error, GroupId, KeyRange, NodeId, TxnId};
@@ -29,14 +29,10 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/2/words/servers.txt"),
         include_str!("../../tests/levels/3/words/servers.txt"),
         include_str!("../../tests/levels/4/words/servers.txt"),
-        include_str!("../../tests/levels/5/words/servers.txt"),
-        include_str!("../../tests/levels/6/terms.txt"),
         include_str!("../../tests/levels/7/words.txt"),
         include_str!("../../tests/levels/8/words.txt"),
     ]);
     // Types that processes exchange.
-    words.check::<Request>("Request");
-    words.check::<Term>("Term");
     words.check::<Result<Reply, Error>>("Answer");
     words.check::<ControlRequest>("ControlRequest");
     words.check::<Result<ControlReply, Error>>("ControlAnswer");
@@ -80,20 +76,18 @@ fn words_keep_their_bytes() {
 fn a_call_with_terms_keeps_its_bytes() {
     let bytes = hex::decode(include_str!("../../tests/levels/5/words/call.txt").trim()).unwrap();
     let call = Call::decode(&bytes).unwrap().unwrap();
-    let message = call.clone().into_message();
-    assert_eq!((message.encoded(), message.level()), (bytes, 5));
+    assert_eq!(call.clone().into_message().encoded(), bytes);
     let ranges = vec![KeyRange::prefix(b"a"), KeyRange::prefix(b"x")];
     let read = RangeRead { is_backward: true, locks_page: true, ..RangeRead::new(ranges, 9) };
     assert_eq!(call.operation.selection(), Some(&Selection::Ranges(read)));
 }
 
 #[test]
-fn an_envelope_keeps_its_bytes_and_an_older_program_gets_only_the_message() {
+fn an_envelope_keeps_its_bytes() {
     let bytes = hex::decode(include_str!("../../tests/levels/6/envelope.txt").trim()).unwrap();
     let message = Message::AskMinNext { group: GroupId(3), at: Timestamp::from_micros(7) };
     let envelope = Envelope::new(message.clone(), Pace { vote_ms: 900, round_trip_ms: 400 });
     assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
-    assert_eq!((envelope.encoded(), envelope.level()), (bytes, 6));
-    assert_eq!(envelope.for_level(5).encoded(), message.encoded());
+    assert_eq!(envelope.encoded(), bytes);
     assert_eq!(Envelope::decode(&message.encoded()), Ok(message.into()));
 }

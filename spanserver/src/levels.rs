@@ -11,7 +11,7 @@
 
 use crate::plants;
 use proto::codec::CodecError;
-use proto::level::{Encoded, NEWEST, may_write};
+use proto::level::{Encoded, NEWEST, OLDEST, may_write};
 use proto::operation::Operation;
 use proto::plant::has_fault;
 use proto::staging::Logged;
@@ -20,20 +20,20 @@ use proto::{Command, Error};
 /// The levels of one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Levels {
-    /// The newest level that the program can read. It is below [`NEWEST`] only in upgrade tests.
+    /// The newest level that the program can read. It differs from [`NEWEST`] only in upgrade tests.
     pub program: u32,
     /// The level that is recorded in the data folder.
     pub folder: u32,
     /// The universe level, as far as the server knows. Data may be written up to this level (E2).
     pub universe: u32,
-    /// The level of [`Command::Retain`], which is 1 in production. Simulated upgrades set a newer
+    /// The level of [`Command::Retain`], which is [`OLDEST`] in production. Simulated upgrades set a newer
     /// level, because they need a command that an older program cannot read.
     pub retain: u32,
 }
 
 impl Default for Levels {
     fn default() -> Levels {
-        Levels { program: NEWEST, folder: 1, universe: 1, retain: 1 }
+        Levels { program: NEWEST, folder: OLDEST, universe: OLDEST, retain: OLDEST }
     }
 }
 
@@ -43,7 +43,7 @@ impl Levels {
         match logged {
             Logged::Command(Command::Retain(_)) => self.retain,
             Logged::Command(command) => command.level(),
-            Logged::Step(step) => step.level(),
+            Logged::Step(_) => OLDEST,
         }
     }
 
@@ -56,7 +56,7 @@ impl Levels {
     /// may already be at the required level, but the server does not know that yet.
     pub(crate) fn check(&self, operation: &Operation) -> Result<(), Error> {
         let retains = matches!(operation, Operation::Retain(_) | Operation::Collect);
-        let needs = if retains { self.retain } else { operation.data_level() };
+        let needs = if retains { self.retain } else { OLDEST };
         if has_fault(plants::LEVEL_IGNORED) && needs <= self.program {
             return Ok(());
         }

@@ -52,7 +52,6 @@ mod pacer;
 pub mod peers;
 #[doc(hidden)]
 pub mod plants;
-mod released;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
 #[cfg(not(target_family = "wasm"))]
@@ -70,7 +69,6 @@ mod timers;
 pub use envelope::{Envelope, Pace};
 pub use levels::Levels;
 pub use meta::{found, hosted};
-pub use released::Event;
 #[doc(hidden)]
 pub use server::{Actions, Input};
 pub use server::{Answer, Beat, BeatTaken, Message, Output, Persist, Places, Server};

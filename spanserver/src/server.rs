@@ -8,7 +8,6 @@ mod relay;
 mod retire;
 mod touched;
 
-pub use crate::released::Event;
 pub use answer::Answer;
 #[doc(hidden)]
 pub use horizon::Horizons;
@@ -27,6 +26,7 @@ use crate::snapshot::Chunk;
 use crate::storage::{Engine, StorageError, WriteOp};
 use crate::timers::Wakes;
 use paxos::{ChunkWanted, ReplicaId, SnapshotId};
+use proto::level::OLDEST;
 use proto::operation::Call;
 use proto::plant::has_fault;
 use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody};
@@ -354,13 +354,13 @@ impl Server {
     /// Sets the level that is recorded in the data folder. The universe level may rise to that
     /// level at any time (E4).
     pub fn folder_names(&mut self, level: u32) {
-        self.set_levels(Levels { folder: level, ..self.levels });
+        self.set_levels(Levels { folder: level.max(OLDEST), ..self.levels });
     }
 
     /// Sets the universe level, up to which data may be written. Requests that need a newer level
     /// are refused (E2).
     pub fn may_write(&mut self, level: u32) {
-        self.set_levels(Levels { universe: level, ..self.levels });
+        self.set_levels(Levels { universe: level.max(OLDEST), ..self.levels });
     }
 
     fn set_levels(&mut self, levels: Levels) {

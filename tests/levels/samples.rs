@@ -13,7 +13,7 @@
 //! each enum's first variant, so only the other variants need extra values. A field's value depends
 //! on its name, so a test fails if two fields are swapped.
 
-use proto::codec;
+use super::codec;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, IntoDeserializer, Visitor};
 use serde::{Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

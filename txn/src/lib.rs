@@ -45,8 +45,6 @@ pub mod histogram;
 pub mod minutes;
 #[doc(hidden)]
 pub mod plants;
-#[doc(hidden)]
-pub mod released;
 pub mod server;
 #[doc(hidden)]
 pub mod sizes;

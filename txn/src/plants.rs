@@ -65,10 +65,6 @@ proto::faults! {
         ESCALATION_SKIPS_CONFLICTS "escalation-skips-conflicts" "Z5",
         /// One step frees all locks of a large transaction.
         WALKS_ALL "walks-all" "Z4",
-        /// The router sends terms to a node that cannot read them.
-        TERM_SENT_TO_OLDER "term-sent-to-older" "X14",
-        /// The router removes required terms for an older node.
-        REQUIRED_TERM_DROPPED "required-term-dropped" "X15",
         /// Locks, ownership and safe time cover only the first range of a read.
         LATER_RANGE_UNCHECKED "later-range-unchecked" "R8",
         /// A read returns the rows that it found before it had its locks.

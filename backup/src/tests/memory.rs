@@ -6,7 +6,9 @@ use futures::future::{BoxFuture, poll_fn};
 use parking_lot::Mutex;
 use proto::command::Pin;
 use proto::keys::{Row, Value, Version, Write};
-use proto::request::{Body, Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody, Request};
+use proto::operation::Selection;
+use proto::operation::{Call, Commit, Operation, Read};
+use proto::request::{Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody};
 use proto::{Ballot, Error, Fragment, GroupId, Key, KeyRange, NodeId, Page};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +16,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 use truetime::{Interval, Timestamp};
-use txn::client::{Client, ClientClock, ClientConfig, Placement, SharedLayout, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientClock, ClientConfig, Placement, SharedLayout};
 
 /// Number of rows per page. Kept small so that reads span several pages.
 const PAGE_ROWS: usize = 3;
@@ -191,25 +194,25 @@ impl World {
         (at >= horizon).then_some(()).ok_or(Error::SnapshotTooOld { at, horizon })
     }
 
-    fn answer(&self, group: GroupId, body: Body) -> Result<Reply, Error> {
+    fn answer(&self, group: GroupId, body: Operation) -> Result<Reply, Error> {
         let body = match body {
-            Body::Read { what, .. } => {
+            Operation::Read(Read { what: Selection::Plain(what), .. }) => {
                 let found = self.read(group, Timestamp::MAX, what);
                 ReplyBody::Read { found, ahead: Timestamp::MIN }
             }
-            Body::Retain(retention) => {
+            Operation::Retain(retention) => {
                 self.state.lock().pins = retention.pins.into_values().collect();
                 ReplyBody::Done
             }
-            Body::Snapshot { at: ReadAt::Exactly(at), what } => {
+            Operation::Snapshot { at: ReadAt::Exactly(at), what: Selection::Plain(what) } => {
                 self.check_kept(at, &what)?;
                 ReplyBody::Snapshot { at, found: self.read(group, at, what) }
             }
-            Body::Commit { writes, participants, before, .. } => {
+            Operation::Commit(Commit { writes, participants, before, .. }) => {
                 assert!(participants.is_empty(), "a transaction of several groups");
-                ReplyBody::Committed(Receipt::plain(self.commit(&writes, before)?, group))
+                ReplyBody::Committed(Receipt::plain(self.commit(&writes.rows, before)?, group))
             }
-            Body::Rollback { .. } | Body::KeepAlive { .. } => ReplyBody::Done,
+            Operation::Rollback { .. } | Operation::KeepAlive { .. } => ReplyBody::Done,
             other => unreachable!("unexpected request: {other:?}"),
         };
         Ok(Reply { ballot: Ballot::default(), body })
@@ -243,24 +246,24 @@ struct Wire {
     left: AtomicU64,
 }
 
-impl Transport for Wire {
-    fn call(&self, _: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for Wire {
+    fn send(&self, _: NodeId, request: Call) -> Sent {
         let left = self.left.load(Ordering::SeqCst);
         self.left.store(left.saturating_sub(1), Ordering::SeqCst);
-        let answer = match (left, request.body) {
+        let answer = match (left, request.operation) {
             // Keep the commit for later delivery, but only if it holds no locks. A commit with
             // locks would fail, because a killed client loses its locks.
-            (0, Body::Commit { writes, before, holds_locks: false, .. }) => {
-                self.world.state.lock().late.push((writes, before));
+            (0, Operation::Commit(Commit { writes, before, holds_locks: false, .. })) => {
+                self.world.state.lock().late.push((writes.rows, before));
                 Err(killed())
             }
             (0, _) => Err(killed()),
             (_, body) => self.world.answer(request.group, body),
         };
-        Box::pin(async move { answer })
+        Box::pin(async move { Some(answer) })
     }
 
-    fn cast(&self, _: NodeId, _: Request) {}
+    fn post(&self, _: NodeId, _: Call) {}
 
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]

@@ -80,7 +80,7 @@ pub struct Options {
     /// Whether the new table keeps the order of the rows and the script of the names.
     #[arg(skip)]
     mirrors_file: bool,
-    /// Whether the universe is temporary, so that no older program needs to read the table.
+    /// Whether the universe is temporary.
     #[arg(skip)]
     is_temporary: bool,
 }

@@ -411,7 +411,7 @@ fn make_client(remote: Remote, clock: ClusterClock, map: &UniverseMap) -> Client
         retention: Duration::from_secs(map.founding.retention_s),
         ..ClientConfig::of_cluster()
     };
-    Client::over(Arc::new(remote), Arc::new(clock), Arc::new(SharedLayout::default()), config)
+    Client::new(Arc::new(remote), Arc::new(clock), Arc::new(SharedLayout::default()), config)
 }
 
 #[cfg(test)]

@@ -5,14 +5,15 @@ use super::*;
 use crate::Universe;
 use bytes::Bytes;
 use proto::GroupId;
-use proto::request::{Members, Reply, Request};
+use proto::operation::{Call, Operation};
+use proto::request::{Members, Reply};
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState};
-use rpc::{Caller, Faults, Handler, Hello, Links, LinksConfig, Versions, async_trait};
+use rpc::{Backend, Caller, Faults, Hello, Links, LinksConfig, Versions, async_trait};
 use spanserver::runtime::InProcess;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use truetime::Timestamp;
-use txn::client::Transport;
+use txn::client::network::Network;
 
 /// A server's network endpoint.
 struct Endpoint {
@@ -26,10 +27,12 @@ struct Endpoint {
 }
 
 #[async_trait]
-impl Handler for Endpoint {
-    async fn ask(&self, request: Request, _: Option<Duration>) -> Result<Reply, Error> {
+impl Backend for Endpoint {
+    async fn serve(&self, request: Call, _: Option<Duration>) -> Result<Reply, Error> {
         match &self.behind {
-            Some(behind) => behind.call(self.node, request).await,
+            Some(behind) => {
+                behind.send(self.node, request).await.expect("nothing is lost in a process")
+            }
             None => Err(Error::NotLeader { hint: None }),
         }
     }
@@ -289,16 +292,20 @@ async fn the_map_is_refreshed_after_a_failure_once_at_a_time() {
     })
     .await;
     assert_eq!(remote.locate(GroupId(2)).unwrap().generation, 7, "X12");
-    let gone = Request {
+    let gone = Call {
         group: GroupId(1),
         generation: 0,
         ballot: None,
         deadline: Timestamp::from_micros(u64::MAX),
-        body: proto::request::Body::Status,
+        onward: None,
+        operation: Operation::Status,
     };
-    let answer = remote.call(NodeId(9), gone.clone()).await;
+    let answer = remote.send(NodeId(9), gone.clone()).await.expect("an answer");
     assert_eq!(answer, Err(Error::NotLeader { hint: None }), "no map has n9");
-    assert_eq!(remote.call(NodeId(3), gone).await, Err(Error::NotLeader { hint: None }));
+    assert_eq!(
+        remote.send(NodeId(3), gone).await.expect("an answer"),
+        Err(Error::NotLeader { hint: None })
+    );
 }
 
 /// The value of `transport::REFRESH_PAUSE`, in milliseconds.

@@ -4,7 +4,7 @@ use super::map_cache::{MapCache, present};
 use super::wire::Wire;
 use futures::future::FutureExt;
 use proto::control::{ControlReply, ControlRequest};
-use proto::operation::{Call, TERMS_LEVEL};
+use proto::operation::Call;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::Target;
@@ -52,10 +52,6 @@ impl Remote {
 }
 
 impl Network for Remote {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.level(node) >= TERMS_LEVEL
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
         match self.target(node) {
             Some(to) => self.wire.ask(to, call),
@@ -87,10 +83,6 @@ impl Network for Remote {
 
     fn locate(&self, group: GroupId) -> Option<Descriptor> {
         self.map.get().groups.get(&group).cloned()
-    }
-
-    fn level(&self, node: NodeId) -> u32 {
-        self.target(node).map_or(0, |target| self.wire.level(&target))
     }
 
     fn lost(&self) {

@@ -31,10 +31,9 @@ pub(super) fn servers(map: Arc<MapCache>, security: Security) -> ServerService {
                 let asked =
                     rpc::question::ask(&to, &security, &cluster, question, EACH_WITHIN).await;
                 let text = asked.map_err(|error| Error::Invalid(error.to_string()));
-                let unread = || Error::Invalid(format!("{to} cannot answer this: upgrade it"));
-                let answer = text.and_then(|text| {
-                    text.and_then(|text| serde_json::from_str(&text).ok()).ok_or_else(unread)?
-                });
+                let unread =
+                    |error| Error::Invalid(format!("the answer of {to} cannot be read: {error}"));
+                let answer = text.and_then(|text| serde_json::from_str(&text).map_err(unread)?);
                 (node, answer)
             }
         };
@@ -53,10 +52,9 @@ async fn ask(map: Arc<MapCache>, security: Security, request: Request) -> Result
         let cluster = &map.founding.cluster;
         let asked = rpc::question::ask(&to, &security, cluster, question.clone(), ANSWER_WITHIN);
         let answer = match asked.await {
-            Ok(Some(text)) => serde_json::from_str(&text).unwrap_or_else(|error| {
+            Ok(text) => serde_json::from_str(&text).unwrap_or_else(|error| {
                 Err(Error::Invalid(format!("the answer of {to} cannot be read: {error}")))
             }),
-            Ok(None) => Err(Error::Invalid(format!("{to} has no users yet: upgrade all servers"))),
             Err(error @ CallError::Unreachable { .. }) => {
                 last = proto::Error::DeadlineExceeded(error.to_string()).into();
                 continue;

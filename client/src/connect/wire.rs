@@ -23,10 +23,6 @@ pub(super) trait Wire: Send + Sync + 'static {
     /// the request at the server.
     fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>>;
 
-    /// Returns the newest level that a server can read, or 0 if the server has not answered a
-    /// request yet.
-    fn level(&self, of: &Target) -> u32;
-
     /// Rejects all later responses that do not come from this universe.
     fn belong_to(&self, cluster: &str);
 
@@ -60,10 +56,6 @@ impl Grpc {
 impl Wire for Grpc {
     fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
         self.0.send(&to, call, REQUEST_TIMEOUT)
-    }
-
-    fn level(&self, of: &Target) -> u32 {
-        self.0.speaks(of)
     }
 
     fn belong_to(&self, cluster: &str) {

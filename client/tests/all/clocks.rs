@@ -3,7 +3,8 @@
 //! without operator action.
 
 use client::{ClockChange, GroupStatus, Universe, Value, Whose};
-use proto::request::{Body, ReplyBody};
+use proto::operation::Operation;
+use proto::request::ReplyBody;
 use proto::{Error, GroupId, NodeId};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -91,7 +92,7 @@ async fn a_leader_with_a_broken_clock_is_replaced_and_returns() {
     let names_it =
         reason.reason.contains("it drifts at") && reason.reason.contains("allowed are 200");
     assert!(names_it, "{reason}");
-    let asked = universe.client().router().ask_node(leader, GROUP, Body::Status).await;
+    let asked = universe.client().router().call_node(leader, GROUP, Operation::Status).await;
     let Err(Error::ClockUnavailable { reason }) = asked else { panic!("{asked:?}") };
     assert!(reason.contains("broken"), "{reason}");
     for id in 20..60 {
@@ -110,7 +111,7 @@ async fn a_leader_with_a_broken_clock_is_replaced_and_returns() {
     wait_until!("it leads again", {
         // The leader abandons a transfer if its successor's log is incomplete, so retry the
         // request.
-        let _ = router.router().ask(GROUP, Body::Transfer { to: leader }).await;
+        let _ = router.router().call(GROUP, Operation::Transfer { to: leader }).await;
         leaders(&universe).await.iter().any(|status| of_group(status) && status.node == leader)
     });
     for id in 60..80 {
@@ -225,7 +226,7 @@ async fn nodes_with_a_clock_bound_report_their_status() {
     // The tests above expect errors from nodes without a clock bound. A node with a bound answers.
     let folder = tempfile::tempdir().expect("a temporary folder");
     let universe = open(folder.path()).await;
-    let asked = universe.client().router().ask_node(NodeId(2), GROUP, Body::Status).await;
+    let asked = universe.client().router().call_node(NodeId(2), GROUP, Operation::Status).await;
     assert!(matches!(asked.map(|reply| reply.body), Ok(ReplyBody::Status(_))));
     let refused = Universe::builder().clock(CLOCK.parse().unwrap());
     drop(universe);

@@ -23,10 +23,6 @@ struct Counting {
 }
 
 impl Network for Counting {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.inner.accepts_terms(node)
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
         let received = self.received.clone();
         let answer = self.inner.send(node, call);
@@ -57,7 +53,7 @@ async fn database(received: Arc<AtomicUsize>) -> Arc<Database> {
     let placement = Arc::new(HashPlacement { groups: 1, root_prefix, directory: directory_of });
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let (network, clock) = (Counting { inner, received }, TokioClock::new(clock));
-    let client = Client::over(Arc::new(network), Arc::new(clock), placement, config);
+    let client = Client::new(Arc::new(network), Arc::new(clock), placement, config);
     let database = Database::open(client).await.expect("it opens");
     database.fix_samples(); // a sampler would receive rows too
     database

@@ -16,6 +16,5 @@ mod moves;
 mod restores;
 mod schema;
 mod simulated;
-mod stamps;
 mod suite;
 mod universe;

@@ -133,3 +133,14 @@ async fn a_session_reports_that_its_universe_is_closed() {
     let Err(error) = created else { panic!("the universe is gone") };
     assert!(error.message().contains("the universe is closed"), "{error}");
 }
+
+/// A backup of a newer program may need such a level.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_cannot_get_an_unknown_level() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let universe = Universe::open(folder.path()).await.expect("it opens");
+    let refused = universe.databases().raise(99).await.expect_err("no program reads it");
+    assert!(refused.message().contains("needs level 99"), "{refused}");
+    universe.close();
+    Universe::open(folder.path()).await.expect("the folder has its former level").close();
+}

@@ -44,6 +44,3 @@ pub use question::{CancelKey, Ended, Ending, Question, SESSION_IDS, session_base
 pub use request::{Change, NewUser, PastChange, Reply, Request};
 pub use scram::Exchange;
 pub use secret::{Digest, Secret, Verifier};
-
-/// The level that a universe with users has at least (U1).
-pub const LEVEL: u32 = 5;

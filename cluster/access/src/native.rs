@@ -4,9 +4,9 @@
 //! within the keys of a database, and no further. The matches have no wildcard, so that the compiler
 //! requires a decision for each new kind of request.
 
+use crate::Error;
 use crate::account::{Account, DatabaseId, Level, Rank};
 use crate::plants;
-use crate::{Error, LEVEL};
 use proto::KeyRange;
 use proto::command::Handover;
 use proto::control::ControlRequest;
@@ -104,8 +104,8 @@ pub fn rank_for(request: &ControlRequest) -> Rank {
     use ControlRequest as R;
     match request {
         R::Map | R::Now => Rank::Member,
-        // A universe with users has this level already.
-        R::Raise(level) if *level <= LEVEL => Rank::Member,
+        // Every universe counts as one of this level.
+        R::Raise(level) if *level <= proto::level::OLDEST => Rank::Member,
         R::Node | R::Groups | R::Locks(_) | R::Why(_) | R::Hot => Rank::Monitor,
         R::Faults(_)
         | R::Clock(_)

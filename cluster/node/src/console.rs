@@ -94,6 +94,6 @@ impl Universe for Cluster {
     }
 
     fn ask(&self, node: NodeId, question: Question) -> BoxFuture<'_, Option<serde_json::Value>> {
-        Box::pin(async move { self.0.ask(node, &question).await.ok().flatten() })
+        Box::pin(async move { self.0.ask(node, &question).await.ok() })
     }
 }

@@ -365,10 +365,9 @@ async fn ask_all(
     question: Question,
 ) -> Vec<(NodeId, Result<Value, access::Error>)> {
     let ask = async |node: NodeId| {
-        let old = || access::Error::Invalid(format!("{node} cannot answer this: upgrade it"));
         let silent = |_| Err(access::Error::Invalid(format!("{node} does not answer")));
         let answer = tokio::time::timeout(ANSWER_WITHIN, server.ask(node, &question)).await;
-        (node, answer.unwrap_or_else(silent).and_then(|answer| answer.ok_or_else(old)))
+        (node, answer.unwrap_or_else(silent))
     };
     let map = server.map();
     let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);

@@ -29,6 +29,7 @@ use crate::{adopt, audit, users};
 use access::{AccessLog, Guard};
 use parking_lot::Mutex;
 use proto::control::JoinRequest;
+use proto::level::OLDEST;
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};
 use proto::{GroupId, NodeId};
 use rpc::links::{Links, LinksConfig};
@@ -44,7 +45,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
-use truetime::cluster::{LEVEL, PROVIDER, RANGE_LEVEL};
+use truetime::cluster::PROVIDER;
 use truetime::key::Key;
 use truetime::providers::{Opened, SharedHostTime, boot_id};
 use truetime::spec::ClockSpec;
@@ -147,7 +148,7 @@ impl Start {
         if self.config.insecure && (self.folder.identity.users || self.extras.creates_users) {
             return Err(users::insecure());
         }
-        self.prepare_time(&map, &engine)?;
+        self.prepare_time(&engine)?;
         let key = self.folder.key()?;
         let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));
         let probes = self.probes(&engine, &map_cache)?;
@@ -164,6 +165,8 @@ impl Start {
         let path = self.folder.path();
         let named = self.folder.identity.level;
         let level = Arc::new(FolderLevel::new(path, node.clone(), named, self.versions.max));
+        // The folder has opened whole, so earlier releases may now be shut out (E4).
+        level.raise(OLDEST).map_err(|error| StartError::Invalid(error.to_string()))?;
         let root = Arc::new(Root {
             node: node.clone(),
             client,
@@ -242,8 +245,8 @@ impl Start {
         let request = JoinRequest { info: self.info(), cluster: None };
         let (joined, level) = join::join(connections, &join_addresses, &request).await?;
         self.folder.identity.level = level; // written to disk by `set_universe` below (E4)
-        self.folder.identity.users = level >= access::LEVEL
-            && users::are_expected(&joined.map, self.me, &self.config.security).await;
+        self.folder.identity.users =
+            users::are_expected(&joined.map, self.me, &self.config.security).await;
         let key = Key::from_hex(&joined.certificate_key)
             .map_err(|error| StartError::Invalid(format!("the universe's key: {error}")))?;
         let engine = self.open_engine()?;
@@ -258,24 +261,10 @@ impl Start {
         Ok((joined.map, engine))
     }
 
-    /// Gives the folder the level of cluster time. Its first use begins above all stored timestamps.
-    fn prepare_time(&mut self, map: &UniverseMap, engine: &Rocks) -> Result<(), StartError> {
+    /// Prepares cluster time. Its first use begins above all stored timestamps.
+    fn prepare_time(&self, engine: &Rocks) -> Result<(), StartError> {
         let Some(time) = &self.time else { return Ok(()) };
-        if self.folder.identity.level < LEVEL {
-            let mut others = map
-                .nodes
-                .values()
-                .filter(|info| info.node != self.me && info.state != NodeState::Removed);
-            if others.any(|info| info.clock != PROVIDER) {
-                return Err(StartError::Invalid(format!(
-                    "--clock cluster needs level {LEVEL}: start all servers with their former clock, run \
-                     `meridian admin raise-level`, and stop them again"
-                )));
-            }
-            self.folder.identity.level = LEVEL;
-            self.folder.write_identity()?;
-        }
-        time.begin(self.folder.identity.level);
+        time.begin();
         if time.overview().keepers.is_empty() {
             let newest = spanserver::keepers::newest_timestamp(engine)?;
             time.clock.with(|state, local_ns| state.start_above(newest, local_ns));
@@ -328,9 +317,7 @@ impl Start {
         .map_err(|error| StartError::Invalid(error.to_string()))?;
         self.folder.save_key(&key)?;
         spanserver::found(&engine, (0..=init.groups).map(GroupId), &[self.me])?;
-        if self.time.is_some() {
-            self.folder.identity.level = RANGE_LEVEL.min(self.versions.max);
-        }
+        self.folder.identity.level = self.versions.max;
         // Write the universe into `node.toml` last. Until then the folder belongs to no universe,
         // and a restart repeats all steps.
         self.folder.set_universe(&founding, true)?;
@@ -398,7 +385,7 @@ impl Start {
         settings.txn.retention_ms = founding.retention_s * 1_000;
         settings.txn.origin = Origin::Layout;
         settings.levels.program = self.versions.max;
-        settings.levels.folder = self.folder.identity.level;
+        settings.levels.folder = self.folder.identity.level.max(OLDEST);
         let groups = spanserver::hosted(&engine)?;
         let node = Node::start(NodeConfig {
             node: self.me,
@@ -436,7 +423,7 @@ impl Start {
             ..ClientConfig::default()
         };
         let clock = Arc::new(TokioClock::new(self.clock.clock.clone()));
-        Client::over(transport.clone(), clock, layout, config)
+        Client::new(transport.clone(), clock, layout, config)
     }
 
     /// Starts the links, the service and the background tasks.
@@ -453,7 +440,7 @@ impl Start {
         self.time.iter().for_each(|time| time.tick(&inner));
         let handler = Arc::new(Service::new(&inner));
         let security = self.config.security.clone();
-        let links = Links::with_backend(
+        let links = Links::new(
             self.hello(&inner),
             security.clone(),
             handler.clone(),
@@ -545,7 +532,6 @@ impl Outbound for LinkOutbound {
 
     fn post(&self, to: NodeId, mut envelope: Envelope) {
         envelope.run = Some(self.1);
-        let envelope = envelope.for_level(self.0.level(to));
         self.0.tell(to, &envelope, envelope.message.overtakes());
     }
 }

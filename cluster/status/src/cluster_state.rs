@@ -26,7 +26,7 @@ pub struct ClusterState {
     pub listeners: Vec<(String, String)>,
     /// What the nodes report to be wrong with themselves and their peers.
     pub conditions: Vec<Condition>,
-    /// The longest votes that a node reports (L9). `None` if all run an earlier release.
+    /// The longest votes that a node reports (L9). `None` if none has answered.
     pub lease: Option<Duration>,
     /// The keepers, if the universe has cluster time.
     pub time: Option<cluster::internal::Overview>,

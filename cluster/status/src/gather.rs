@@ -99,7 +99,7 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
 }
 
 /// Adds the nodes' conditions, and their warnings about listeners. `ask` puts a question to a node.
-/// A node that cannot be asked has none: it runs an earlier release, or its silence is already a
+/// A node that cannot be asked has none: its silence is already a
 /// warning.
 pub async fn add_warnings<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Question) -> F)
 where

@@ -3,7 +3,8 @@
 use super::Universe;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use proto::request::{Reply, Request};
+use proto::operation::Call;
+use proto::request::Reply;
 use proto::{Ballot, Error, GroupId, Key, NodeId, Value};
 use rpc::{Connections, Target};
 use spanserver::runtime::TokioClock;
@@ -12,26 +13,27 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use truetime::providers::{HostTime, open};
-use txn::client::{COMMIT_BYTES_MAX, Client, ClientConfig, SharedLayout, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{COMMIT_BYTES_MAX, Client, ClientConfig, SharedLayout};
 
 /// The size of each key. The test must know it, because keys count towards the size limit of a
 /// commit.
 const KEY_BYTES: usize = 16;
 
-/// Sends requests over gRPC, as cluster clients do.
+/// Sends requests, as cluster clients do.
 struct Calls {
     connections: Connections,
     addresses: BTreeMap<u32, String>,
 }
 
-impl Transport for Calls {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for Calls {
+    fn send(&self, node: NodeId, request: Call) -> Sent {
         let target = Target::node(node, &self.addresses[&node.0]);
-        self.connections.ask(&target, &request, Duration::from_secs(60))
+        self.connections.send(&target, request, Duration::from_secs(60))
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        tokio::spawn(self.call(node, request).map(drop));
+    fn post(&self, node: NodeId, request: Call) {
+        tokio::spawn(self.send(node, request));
     }
 
     fn nodes(&self) -> Vec<NodeId> {

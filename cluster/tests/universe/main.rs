@@ -10,6 +10,7 @@ mod raise;
 
 use cluster::{Config, Init, Server, StartError};
 use proto::control::{ControlReply, ControlRequest};
+use proto::level::{NEWEST, OLDEST};
 use proto::universe::{NodeState, UniverseMap};
 use proto::{GroupId, Key, Layout, NodeId};
 use rpc::security::Security;
@@ -22,6 +23,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use truetime::Timestamp;
 
+/// The level of a later release.
+const NEXT: u32 = NEWEST + 1;
 /// The test fails if a condition does not hold within this time.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
@@ -63,7 +66,7 @@ impl Universe {
     /// Starts a server that can read levels up to `newest`.
     async fn start_reading(&mut self, newest: u32, config: Config) -> Result<(), StartError> {
         let node = config.node;
-        let server = Server::start_speaking(Versions { min: 1, max: newest }, config).await?;
+        let server = Server::start_speaking(Versions { min: OLDEST, max: newest }, config).await?;
         self.addresses.insert(node, server.address().to_string());
         self.servers.insert(node, server);
         Ok(())
@@ -103,7 +106,7 @@ impl Universe {
 
     /// Asks the root group leader to raise the universe's level to 2.
     async fn raise(&self) -> Result<ControlReply, String> {
-        self.order(ControlRequest::Raise(2)).await
+        self.order(ControlRequest::Raise(NEXT)).await
     }
 
     async fn map(&self, node: u32) -> UniverseMap {
@@ -272,24 +275,20 @@ async fn the_level_rises_when_every_node_reads_it() {
     let mut universe = Universe::founded(1).await;
     universe.stop(1).await;
     for node in 1..=2 {
-        universe.start_reading(2, universe.config(node)).await.expect("it starts");
+        universe.start_reading(NEXT, universe.config(node)).await.expect("it starts");
     }
-    universe.start_reading(1, universe.config(3)).await.expect("n3 joins");
+    universe.start_reading(NEWEST, universe.config(3)).await.expect("n3 joins");
     universe.settled(&[1, 2, 3]).await;
     let speaking = |max| {
-        let versions = Versions { min: 1, max };
+        let versions = Versions { min: OLDEST, max };
         Connections::speaking(versions, Security::Plaintext, Arc::new(Faults::new(2)), 2)
     };
-    let old = speaking(1);
-    universe.connections = old.clone();
+    let old = speaking(NEWEST);
     let folder = |node: u32| universe.folder.path().join(format!("n{node}/node.toml"));
     let files: Vec<_> = (1..=3).map(folder).collect();
     let named = |node: usize| std::fs::read_to_string(&files[node - 1]).expect("it is there");
 
-    // `Raise` is itself a level 2 message, so a level 1 client cannot send it.
-    let refused = universe.order(ControlRequest::Raise(2)).await.unwrap_err();
-    assert!(refused.contains("needs level 2"), "{refused}");
-    universe.connections = speaking(2);
+    universe.connections = speaking(NEXT);
     universe
         .until("n3 is named", async |u| match u.raise().await {
             Err(refused) if refused.contains("n3") && refused.contains("up to") => Ok(()),
@@ -297,13 +296,16 @@ async fn the_level_rises_when_every_node_reads_it() {
             Ok(done) => panic!("{done:?}"),
         })
         .await;
-    assert!((1..=3).all(|node| named(node).starts_with("format = 2\nnode")), "nothing has changed");
+    assert!(
+        (1..=3).all(|node| named(node).contains(&format!("\nlevel = {NEWEST}\n"))),
+        "nothing has changed"
+    );
 
     universe.stop(3).await;
-    universe.start_reading(2, universe.config(3)).await.expect("n3 is upgraded");
+    universe.start_reading(NEXT, universe.config(3)).await.expect("n3 is upgraded");
     universe.settled(&[1, 2, 3]).await;
     universe.until("the level is raised", async |u| u.raise().await.map(drop)).await;
-    assert!((1..=3).all(|node| named(node).starts_with("format = 3\nlevel = 2\n")));
+    assert!((1..=3).all(|node| named(node).starts_with(&format!("format = 3\nlevel = {NEXT}\n"))));
 
     // Programs that cannot read the new level are rejected, both as clients and when they open the
     // folder.
@@ -311,15 +313,17 @@ async fn the_level_rises_when_every_node_reads_it() {
     let refused = old.control(&target, &ControlRequest::Map, Duration::from_secs(10)).await;
     assert!(refused.unwrap_err().to_string().contains("upgrade the caller"));
     universe.stop(3).await;
-    let refused = universe.start_reading(1, universe.config(3)).await.unwrap_err();
+    let refused = universe.start_reading(NEWEST, universe.config(3)).await.unwrap_err();
     assert!(
-        refused.to_string().contains("at level 2, this program reads up to level 1"),
+        refused
+            .to_string()
+            .contains(&format!("at level {NEXT}, this program reads up to level {NEWEST}")),
         "{refused}"
     );
-    universe.start_reading(2, universe.config(3)).await.expect("the newer one starts");
-    universe.start_reading(2, universe.config(4)).await.expect("n4 joins");
+    universe.start_reading(NEXT, universe.config(3)).await.expect("the newer one starts");
+    universe.start_reading(NEXT, universe.config(4)).await.expect("n4 joins");
     let text = std::fs::read_to_string(universe.folder.path().join("n4/node.toml")).unwrap();
-    assert!(text.starts_with("format = 3\nlevel = 2\n"), "{text}");
+    assert!(text.starts_with(&format!("format = 3\nlevel = {NEXT}\n")), "{text}");
 }
 
 /// A power failure can lose a new folder or file until its parent folder is synced, so the server

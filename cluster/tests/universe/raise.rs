@@ -6,7 +6,7 @@
 //!                          ✗                        ✗                          ✗
 //! ```
 
-use super::{TIMEOUT, Universe, config};
+use super::{NEXT, TIMEOUT, Universe, config};
 use cluster::Server;
 use proto::control::ControlRequest;
 use rpc::security::Security;
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 /// The environment variable that passes the universe's folder to the child process, which the test
 /// kills.
 const FOLDER: &str = "MERIDIAN_RAISED_FOLDER";
-const NEWER: Versions = Versions { min: 1, max: 2 };
+const NEWER: Versions = Versions { min: proto::level::OLDEST, max: NEXT };
 const NODES: [u32; 2] = [1, 2];
 
 fn connections() -> Connections {
@@ -55,7 +55,7 @@ async fn raise(folder: &Path) {
     let connections = connections();
     loop {
         for target in addresses.iter().cloned().map(Target::address) {
-            let request = ControlRequest::Raise(2);
+            let request = ControlRequest::Raise(NEXT);
             let _ = connections.control(&target, &request, Duration::from_secs(10)).await;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -104,7 +104,7 @@ async fn a_process_that_is_killed_while_the_level_rises_starts_again() {
     let is_raised = |node: u32| {
         let text = fs::read_to_string(file(node, "node.toml")).expect("it is there");
         assert!(text.ends_with('\n'), "{text:?} is not whole");
-        text.starts_with("format = 3\nlevel = 2\n")
+        text.starts_with(&format!("format = 3\nlevel = {NEXT}\n"))
     };
     let saved: Vec<PathBuf> = NODES.map(|node| path.join(format!("saved{node}"))).into();
     for (node, saved) in NODES.iter().zip(&saved) {
@@ -148,7 +148,7 @@ async fn a_process_that_is_killed_while_the_level_rises_starts_again() {
         raised.push(named.iter().filter(|named| **named).count());
 
         for node in NODES {
-            universe.start_reading(2, universe.config(node)).await.expect("its folder opens");
+            universe.start_reading(NEXT, universe.config(node)).await.expect("its folder opens");
         }
         if blocked.is_some() {
             // A new node's folder starts at the universe's level.
@@ -156,7 +156,7 @@ async fn a_process_that_is_killed_while_the_level_rises_starts_again() {
             // The killed process and this process measure time from different readings of the
             // host's clock (T6). The universe rejects n3 until the map has the new reading, so
             // retry.
-            while let Err(refused) = universe.start_reading(2, universe.config(3)).await {
+            while let Err(refused) = universe.start_reading(NEXT, universe.config(3)).await {
                 assert!(begun.elapsed() < TIMEOUT, "{refused}");
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }

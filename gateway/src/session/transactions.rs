@@ -433,7 +433,7 @@ impl OpenTransaction {
     async fn mark_idle(&self, transaction: &ReadWrite) -> bool {
         self.is_marked.store(true, Ordering::SeqCst);
         self.was_idle.store(true, Ordering::SeqCst);
-        transaction.mark_idle().await == Ok(true)
+        transaction.mark_idle().await.is_ok()
     }
 
     /// How long no request has used the transaction.

@@ -21,9 +21,6 @@ use crate::plants;
 use code::Code;
 use serde::{Deserialize, Serialize};
 
-/// The level that a server needs to choose the nearest rows.
-pub const LEVEL: u32 = 8;
-
 /// `tables::encoding::row` defines the tags.
 const TAG_FLOAT64: u8 = 4;
 const TAG_BYTES: u8 = 6;

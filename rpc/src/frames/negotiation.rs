@@ -1,11 +1,10 @@
 //! Protocol negotiation between the two ends of a connection.
 //!
-//! Earlier releases support only gRPC, so before using frames, a client sends a probe (the
-//! *question*): the HTTP/2 preface followed by one unknown setting. HTTP/2 ignores unknown
-//! settings, so an old server answers with settings of its own. The client then closes the
-//! connection and opens another one for gRPC. A server that supports frames answers with
-//! [`WELCOME`], and both ends send only frames afterwards. If a client begins in any other way, the
-//! server uses gRPC. Both protocols use the same port, TLS settings and certificates.
+//! Frames and gRPC share a port, with its TLS settings and certificates. A client that wants frames
+//! sends a probe (the *question*): the HTTP/2 preface followed by one unknown setting. The server
+//! answers with [`WELCOME`], and both ends send only frames afterwards. Any other HTTP/2 server
+//! answers with settings of its own, so the client notices a wrong port at once. If a client begins
+//! in any other way, the server uses gRPC.
 
 use bytes::BytesMut;
 use std::io::{self, ErrorKind};

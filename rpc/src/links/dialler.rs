@@ -1,10 +1,11 @@
 //! Keeps a link to one node open.
 
+use super::framed::{Reader, write};
 use super::outbound::Outbound;
 use super::peer::Peer;
-use super::transport::{Incoming, Transport};
 use super::{FIRST, HELLO_TIMEOUT, Inner, LinksConfig, SECOND, StreamId, parse_hello};
-use crate::dial::Target;
+use crate::dial::{Target, dial};
+use crate::frames::Protocol;
 use crate::hello::Hello;
 use rand::{RngExt, SeedableRng};
 use std::sync::Arc;
@@ -30,10 +31,9 @@ pub(super) async fn keep_connected(inner: Arc<Inner>, peer: Arc<Peer>) {
         let began = Instant::now();
         let to = Target::node(peer.node, at);
         match inner.open(&peer, &to, pauses.rng.random()).await {
-            Ok((transport, link, incoming)) => {
+            Ok((link, incoming)) => {
                 tracing::info!(peer = %to, "link made");
                 let reason = inner.read(&peer, &link.0, &link.0, incoming).await;
-                let reason = transport.broken().unwrap_or(reason);
                 tracing::info!(peer = %to, "link ended: {reason}");
                 if began.elapsed() >= STABLE_AFTER {
                     pauses.reset();
@@ -69,56 +69,42 @@ impl Drop for OpenLink {
 }
 
 impl Inner {
-    /// Opens one link, including the exchange of Hellos. The link gets a second stream if the other
-    /// node supports that. `number` distinguishes the link from earlier ones.
+    /// Opens both streams of a link. `number` distinguishes the link from earlier ones.
     async fn open(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
         to: &Target,
         number: u64,
-    ) -> Result<(Transport, OpenLink, Incoming), String> {
-        let within = self.config.dial_within;
-        let mut transport = Transport::connect(to, &self.security, within).await?;
-        let mut id = StreamId { stream: FIRST, link: number };
-        let link = OpenLink(self.outbound(peer, id));
-        let opened_streams = timeout(HELLO_TIMEOUT, async {
-            let (hello, answer, incoming) = self.open_stream(&mut transport, peer, &link.0).await?;
-            if answer.stream == FIRST {
-                id.stream = SECOND;
-                let second = self.outbound(peer, id);
-                link.0.set_second(second.clone())?;
-                let (_, _, incoming) = self.open_stream(&mut transport, peer, &second).await?;
-                let reader = self.clone();
-                let peer = peer.clone();
-                let link = link.0.clone();
-                self.runtime.spawn(async move {
-                    reader.read(&peer, &link, &second, incoming).await;
-                });
-            }
-            self.register(peer, &hello, &link.0, None)?;
-            Ok::<_, String>(incoming)
-        });
-        let incoming = opened_streams.await.unwrap_or_else(|_| Err("no Hello in time".into()))?;
-        Ok((transport, link, incoming))
+    ) -> Result<(OpenLink, Reader), String> {
+        let queue = |stream| self.outbound(peer, StreamId { stream, link: number });
+        let (link, second) = (OpenLink(queue(FIRST)), queue(SECOND));
+        let (hello, incoming) = self.open_stream(peer, to, link.0.clone()).await?;
+        link.0.set_second(second.clone())?;
+        let (_, overtaking) = self.open_stream(peer, to, second.clone()).await?;
+        let (reader, other, first) = (self.clone(), peer.clone(), link.0.clone());
+        self.runtime.spawn(async move { reader.read(&other, &first, &second, overtaking).await });
+        self.register(peer, &hello, &link.0, None)?;
+        Ok((link, incoming))
     }
 
-    /// Opens one stream. Returns the other node's Hello and the stream id in it. `StreamId::stream`
-    /// is 0 if the other node supports only one stream.
+    /// Opens one stream, which sends the messages in `outbound`. Returns the other node's Hello.
     async fn open_stream(
         &self,
-        transport: &mut Transport,
         peer: &Peer,
-        outbound: &Arc<Outbound>,
-    ) -> Result<(Hello, StreamId, Incoming), String> {
-        let mut incoming = transport.open_stream(outbound.clone()).await?;
-        let first = incoming.next().await;
-        let first = first.map_err(|reason| transport.broken().unwrap_or(reason))?;
-        let (hello, answer) = parse_hello(first)?;
+        to: &Target,
+        outbound: Arc<Outbound>,
+    ) -> Result<(Hello, Reader), String> {
+        let connection = dial(to, &self.security, Protocol::Link, self.config.dial_within).await?;
+        let (reading, writing) = tokio::io::split(connection);
+        tokio::spawn(async move { write(&outbound, writing).await });
+        let mut incoming = Reader::new(reading);
+        let first = timeout(HELLO_TIMEOUT, incoming.next()).await;
+        let (hello, _) = parse_hello(first.map_err(|_| "no Hello in time")?)?;
         if hello.node != peer.node {
             return Err(format!("{} is there instead of {}", hello.node, peer.node));
         }
         self.check_hello(&hello)?;
-        Ok((hello, answer, incoming))
+        Ok((hello, incoming))
     }
 }
 

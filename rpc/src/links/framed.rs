@@ -7,7 +7,6 @@
 
 use super::Links;
 use super::outbound::Outbound;
-use super::transport::Incoming;
 use crate::accept::Accepted;
 use crate::dial::PING_EVERY;
 use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX};
@@ -41,14 +40,23 @@ pub(crate) async fn serve(mut connection: Accepted, links: Links, open: watch::R
     drop(open);
 }
 
+/// Closes an accepted stream when its connection is no longer served.
+struct OpenStream(std::sync::Arc<Outbound>);
+
+impl Drop for OpenStream {
+    fn drop(&mut self) {
+        self.0.close("the peer closed the link");
+    }
+}
+
 async fn accept(connection: Accepted, links: &Links, caller: &Caller) {
     let (reading, mut writing) = split(connection);
     let mut output = BytesMut::from(&WELCOME[..]);
     if send(&mut writing, &mut output).await.is_err() {
         return; // the peer has closed the connection
     }
-    match links.accept(caller, Incoming::Frames(Reader::new(reading))).await {
-        Ok(stream) => write(&stream.0, writing).await,
+    match links.accept(caller, Reader::new(reading)).await {
+        Ok(outbound) => write(&OpenStream(outbound).0, writing).await,
         Err(reason) => {
             put_refusal(&mut output, 0, &Status::failed_precondition(reason));
             let _ = send(&mut writing, &mut output).await; // fails if the peer has gone

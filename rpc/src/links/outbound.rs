@@ -17,18 +17,15 @@ use super::frame::frame;
 use super::framed::Line;
 use crate::wire::Frame;
 use bytes::Bytes;
-use futures::Stream;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tonic::Status;
 
 /// The sender writes a message of up to this size itself.
 const DIRECT_BYTES_MAX: usize = 128 << 10;
@@ -131,8 +128,8 @@ impl Outbound {
         Ok(())
     }
 
-    /// The stream for messages that may overtake others: the second stream, or the first one if
-    /// there is no other.
+    /// The stream for messages that may overtake others: the second stream, or the first one
+    /// until that is open.
     pub fn fast(&self) -> &Outbound {
         self.second.get().map_or(self, |second| second)
     }
@@ -297,46 +294,10 @@ impl Queue {
     }
 }
 
-/// The frames to send on a stream that the other node has opened. The stream closes when this value
-/// is dropped.
-pub struct Frames(pub(super) Arc<Outbound>);
-
-/// The frames to send over gRPC on a stream that this node has opened. Unlike [`Frames`], they
-/// cannot carry errors, because gRPC lets only the server send errors.
-pub(super) struct DialledFrames(pub(super) Arc<Outbound>);
-
-impl Stream for Frames {
-    type Item = Result<Frame, Status>;
-
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_frame(cx).map(|frame| frame.map(Ok))
-    }
-}
-
-impl Stream for DialledFrames {
-    type Item = Frame;
-
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_frame(cx)
-    }
-}
-
-impl Drop for Frames {
-    fn drop(&mut self) {
-        self.0.close("the peer closed the link");
-    }
-}
-
-impl Drop for DialledFrames {
-    fn drop(&mut self) {
-        self.0.close("the peer closed the link");
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::executor::block_on_stream;
+
     use futures::task::noop_waker;
 
     const LIMITS: QueueLimits = QueueLimits {
@@ -422,6 +383,7 @@ mod tests {
         assert!(!outbound.push(message(3), now));
         assert_eq!((dropped(&outbound), outbound.bytes()), (3, 0));
         assert_eq!(outbound.ended.borrow().as_deref(), Some("first"));
-        assert_eq!(block_on_stream(Frames(outbound)).count(), 0);
+        let polled = outbound.poll_frame(&mut Context::from_waker(&noop_waker()));
+        assert_eq!(polled, Poll::Ready(None));
     }
 }

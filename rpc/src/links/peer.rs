@@ -4,20 +4,10 @@ use super::outbound::{Counters, Outbound};
 use parking_lot::Mutex;
 use proto::NodeId;
 use proto::control::PeerReport;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
-
-/// The id of a link that another node has opened. It is the same for both streams.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LinkId {
-    /// With frames: the random number in the Hellos.
-    Number(u64),
-    /// With gRPC: the connection's address.
-    Address(SocketAddr),
-}
 
 /// Another node. This value lives until the process exits, and outlasts individual links to the
 /// node.
@@ -34,8 +24,8 @@ pub(super) struct Peer {
 struct State {
     /// The current link.
     link: Option<Arc<Outbound>>,
-    /// The id of the current link; `None` if this node opened it.
-    id: Option<LinkId>,
+    /// The number of the current link, as in its Hellos; `None` if this node opened it.
+    id: Option<u64>,
     /// The id of the node's data folder, from its first Hello.
     instance: Option<String>,
     /// The most recent error: why a link could not be opened, or why the previous link ended.
@@ -56,7 +46,7 @@ impl Peer {
     }
 
     /// The current link, if its id is `id`.
-    pub fn link_with(&self, id: LinkId) -> Option<Arc<Outbound>> {
+    pub fn link_with(&self, id: u64) -> Option<Arc<Outbound>> {
         let state = self.state.lock();
         state.link.clone().filter(|_| state.id == Some(id))
     }
@@ -70,7 +60,7 @@ impl Peer {
         &self,
         instance: &str,
         link: Arc<Outbound>,
-        id: Option<LinkId>,
+        id: Option<u64>,
     ) -> Result<(), String> {
         let mut state = self.state.lock();
         match &state.instance {

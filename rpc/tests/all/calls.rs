@@ -3,8 +3,10 @@
 use crate::support::relay::Relay;
 use crate::support::{HANGS, Node, Plan, SLOW, STALE, request, until};
 use proto::control::{ControlReply, ControlRequest, LinkFault};
-use proto::request::{Body, ReadAt, ReadSet, ReplyBody, Request};
+use proto::operation::{Call, Operation};
+use proto::request::{ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, NodeId};
+use rpc::Versions;
 use rpc::wire::Envelope;
 use rpc::wire::meridian_client::MeridianClient;
 use rpc::{CallError, Connections, Faults, MESSAGE_BYTES_MAX, Security, Target};
@@ -28,12 +30,13 @@ async fn answers_and_typed_errors_travel() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
     for to in [Target::address(node.address()), Target::node(NodeId(1), node.address())] {
-        let reply = connections.ask(&to, &request(GroupId(1)), LONG).await.expect("an answer");
+        let reply =
+            connections.call_group(&to, request(GroupId(1)), LONG).await.expect("an answer");
         assert_eq!(reply.body, ReplyBody::SafeTime(Timestamp::from_micros(77)));
         let within = node.seen.within.lock().expect("the deadline travels");
         assert!(within <= LONG && within > LONG / 2, "{within:?}");
-        let stale = connections.ask(&to, &request(STALE), LONG).await;
-        assert_eq!(stale, Err(Error::StaleRoute { descriptor: None }));
+        let stale = connections.call_group(&to, request(STALE), LONG).await;
+        assert_eq!(stale, Err(Error::StaleRoute { descriptor: None }.into()));
         let order = ControlRequest::Locks(GroupId(3));
         let answer = connections.control(&to, &order, LONG).await;
         assert_eq!(answer, Ok(ControlReply::Locks("locks of g3".into())));
@@ -47,13 +50,16 @@ async fn requests_for_another_universe_are_refused() {
     let to = Target::address(node.address());
     for (cluster, taken) in [("c1", true), ("c2", false)] {
         let (connections, _) = connections();
-        assert!(connections.ask(&to, &request(GroupId(1)), LONG).await.is_ok(), "of none yet");
+        assert!(
+            connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok(),
+            "of none yet"
+        );
         connections.belong_to(cluster);
-        let reply = connections.ask(&to, &request(GroupId(1)), LONG).await;
+        let reply = connections.call_group(&to, request(GroupId(1)), LONG).await;
         let order = connections.control(&to, &ControlRequest::Node, LONG).await;
         assert_eq!((reply.is_ok(), order.is_ok()), (taken, taken), "{cluster}");
         if !taken {
-            assert_eq!(reply, Err(Error::NotLeader { hint: None }), "nothing happened");
+            assert_eq!(reply, Err(Error::NotLeader { hint: None }.into()), "nothing happened");
         }
     }
     assert_eq!(node.seen.orders.load(Ordering::SeqCst), 1);
@@ -65,12 +71,12 @@ async fn a_cancelled_call_stops_the_work() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
     let to = Target::address(node.address());
-    let call = tokio::spawn(connections.ask(&to, &request(HANGS), LONG));
+    let call = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
     until("the handler hangs", || node.seen.hanging.load(Ordering::SeqCst) == 1).await;
     call.abort();
     until("its future is dropped", || node.seen.hanging.load(Ordering::SeqCst) == 0).await;
     // Other calls on the same connection still work.
-    assert!(connections.ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,20 +84,21 @@ async fn cancelled_calls_keep_the_connection_open() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
     let to = Target::address(node.address());
-    assert!(connections.ask(&to, &request(GroupId(1)), LONG).await.is_ok());
-    let patient = tokio::spawn(connections.try_ask(&to, &request(HANGS), LONG));
+    assert!(connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
+    let patient = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
     until("the first call hangs", || node.seen.hung.load(Ordering::SeqCst) == 1).await;
     // Cancel some calls before they are sent, some before the server reads them, and some while
     // they hang.
     for round in 0..50 {
-        let calls: Vec<_> =
-            (0..50).map(|_| tokio::spawn(connections.ask(&to, &request(HANGS), LONG))).collect();
+        let calls: Vec<_> = (0..50)
+            .map(|_| tokio::spawn(connections.call_group(&to, request(HANGS), LONG)))
+            .collect();
         for _ in 0..round % 5 {
             tokio::task::yield_now().await;
         }
         calls.iter().for_each(tokio::task::JoinHandle::abort);
     }
-    assert!(connections.try_ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
     until("only the first call is left", || node.seen.hanging.load(Ordering::SeqCst) == 1).await;
     assert!(!patient.is_finished());
 }
@@ -107,7 +114,7 @@ async fn late_answers_keep_the_connection_open() {
     let (connections, _) = connections();
     let to = Target::address(relay.address.clone());
     node.open(false);
-    let ask = |_| tokio::spawn(connections.ask(&to, &request(SLOW), LONG));
+    let ask = |_| tokio::spawn(connections.call_group(&to, request(SLOW), LONG));
     let calls: Vec<_> = (0..CALLS).map(ask).collect();
     until("all calls", || node.seen.hung.load(Ordering::SeqCst) == CALLS as u64).await;
     relay.hold(true);
@@ -118,7 +125,7 @@ async fn late_answers_keep_the_connection_open() {
     // The replies to these calls arrive after the late replies, so their success shows that the
     // connection survived.
     for _ in 0..500 {
-        assert!(connections.try_ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+        assert!(connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
     }
     assert_eq!(relay.connections(), 1);
 }
@@ -130,7 +137,7 @@ async fn a_full_server_refuses_further_calls_and_continues() {
     let to = Target::address(node.address());
     let idle: Vec<_> = (0..MAX).map(|_| connections().0).collect();
     for client in &idle {
-        assert!(client.ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+        assert!(client.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
     }
     assert_eq!((node.limit.open(), node.limit.max()), (MAX, MAX));
     // A full server still accepts nodes, and keeps their links open.
@@ -142,17 +149,17 @@ async fn a_full_server_refuses_further_calls_and_continues() {
         CallError::Refused(Error::ResourceExhausted(reason)) => reason.contains("20 connections"),
         _ => false,
     };
-    let refused = late.try_ask(&to, &request(GroupId(1)), LONG).await.expect_err("it is full");
+    let refused = late.call_group(&to, request(GroupId(1)), LONG).await.expect_err("it is full");
     assert!(said(refused.clone()), "{refused}");
     let refused = late.control(&to, &ControlRequest::Map, LONG).await.expect_err("it is full");
     assert!(said(refused.clone()), "{refused}");
     // The two connections in excess of `MAX` are the two streams of the link to n2.
     until("the refused client has gone", || node.limit.open() == MAX + 2).await;
-    assert!(idle[0].ask(&to, &request(GroupId(1)), LONG).await.is_ok(), "the others go on");
+    assert!(idle[0].call_group(&to, request(GroupId(1)), LONG).await.is_ok(), "the others go on");
     assert_eq!((node.report(2).connects, node.is_linked(2)), (1, true));
     drop(idle);
     until("room", || node.limit.open() < MAX).await;
-    assert!(late.try_ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(late.call_group(&to, request(GroupId(1)), LONG).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,7 +171,7 @@ async fn a_deadline_ends_the_work_with_an_unknown_outcome() {
     // takes longer.
     let mut within = Duration::from_millis(50);
     while node.seen.hung.load(Ordering::SeqCst) == 0 && within < LONG {
-        let lost = connections.try_ask(&to, &request(HANGS), within).await;
+        let lost = connections.call_group(&to, request(HANGS), within).await;
         assert!(matches!(lost, Err(CallError::Lost { .. })), "{lost:?}");
         within *= 2;
     }
@@ -178,23 +185,23 @@ async fn failed_and_unknown_outcomes_are_distinguished() {
     let (connections, _) = connections();
     let to = Target::address(node.address());
     let address = node.server.address();
-    let known = tokio::spawn(connections.try_ask(&to, &request(HANGS), LONG));
-    let endless = tokio::spawn(connections.ask(&to, &request(HANGS), LONG));
+    let known = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
+    let endless = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
     until("both hang", || node.seen.hanging.load(Ordering::SeqCst) == 2).await;
     drop(node); // stops the server abruptly, as if its process were killed
     let lost = known.await.expect("no panic");
     assert!(matches!(lost, Err(CallError::Lost { .. })), "{lost:?}");
     // Once its port is closed too, the node is unreachable.
     let nobody = |answer: &Result<_, CallError>| matches!(answer, Err(CallError::Unreachable { reason, .. }) if reason.contains("no server listens"));
-    let mut answer = connections.try_ask(&to, &request(GroupId(1)), LONG).await;
+    let mut answer = connections.call_group(&to, request(GroupId(1)), LONG).await;
     let began = Instant::now();
     while !nobody(&answer) && began.elapsed() < LONG {
         tokio::time::sleep(Duration::from_millis(5)).await;
-        answer = connections.try_ask(&to, &request(GroupId(1)), LONG).await;
+        answer = connections.call_group(&to, request(GroupId(1)), LONG).await;
     }
     assert!(nobody(&answer), "{answer:?}");
-    let nothing = connections.ask(&to, &request(GroupId(1)), LONG).await;
-    assert_eq!(nothing, Err(Error::NotLeader { hint: None }));
+    let nothing = connections.call_group(&to, request(GroupId(1)), LONG).await;
+    assert_eq!(nothing.map_err(Error::from), Err(Error::NotLeader { hint: None }));
     assert!(!endless.is_finished(), "after a lost reply the future never completes");
     endless.abort();
     // After a restart the node is reachable again.
@@ -202,7 +209,7 @@ async fn failed_and_unknown_outcomes_are_distinguished() {
     let mut found = false;
     let began = Instant::now();
     while !found && began.elapsed() < LONG {
-        found = connections.ask(&to, &request(GroupId(1)), LONG).await.is_ok();
+        found = connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok();
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert!(found);
@@ -218,7 +225,7 @@ async fn calls_survive_a_restart_between_them() {
     let mut node = Some(node);
     for _ in 0..20 {
         let began = Instant::now();
-        while let Err(error) = connections.try_ask(&to, &request(GroupId(1)), LONG).await {
+        while let Err(error) = connections.call_group(&to, request(GroupId(1)), LONG).await {
             // On a busy machine, a connection attempt may time out.
             let is_slow = error.to_string().contains("no answer within");
             assert!(is_slow && began.elapsed() < LONG, "{error}");
@@ -236,7 +243,7 @@ async fn a_stopping_server_finishes_open_calls() {
     let to = Target::address(node.address());
     let gate = node.gate.clone();
     node.open(false);
-    let call = tokio::spawn(connections.try_ask(&to, &request(SLOW), LONG));
+    let call = tokio::spawn(connections.call_group(&to, request(SLOW), LONG));
     until("the call waits", || node.seen.hung.load(Ordering::SeqCst) == 1).await;
     let stopping = tokio::spawn(node.server.shutdown(LONG));
     while TcpStream::connect(&to.address).await.is_ok() {
@@ -253,7 +260,7 @@ async fn a_stopping_server_does_not_wait_for_ever() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
     let to = Target::address(node.address());
-    let call = tokio::spawn(connections.try_ask(&to, &request(HANGS), LONG));
+    let call = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
     until("the call hangs", || node.seen.hanging.load(Ordering::SeqCst) == 1).await;
     // The call never finishes on its own, so the shutdown timeout ends it.
     let began = Instant::now();
@@ -270,7 +277,7 @@ async fn a_dead_node_costs_one_attempt() {
     let to = Target::address(listener.local_addr().expect("bound").to_string());
     let (connections, _) = connections();
     let calls: Vec<_> = (0..20)
-        .map(|_| tokio::spawn(connections.try_ask(&to, &request(GroupId(1)), LONG)))
+        .map(|_| tokio::spawn(connections.call_group(&to, request(GroupId(1)), LONG)))
         .collect();
     for call in calls {
         let answer = call.await.expect("no panic");
@@ -292,14 +299,14 @@ async fn a_dead_node_costs_one_attempt() {
 async fn too_large_requests_are_not_sent() {
     let (connections, _) = connections();
     let keys = vec![proto::Key::from(vec![7_u8; MESSAGE_BYTES_MAX])];
-    let body = Body::Snapshot {
+    let body = Operation::Snapshot {
         at: ReadAt::Exactly(Timestamp::from_micros(1)),
-        what: ReadSet::Keys(keys),
+        what: ReadSet::Keys(keys).into(),
     };
-    let request = Request { body, ..request(GroupId(1)) };
-    let refused = connections.ask(&Target::address("127.0.0.1:1"), &request, LONG).await;
+    let request = Call { operation: body, ..request(GroupId(1)) };
+    let refused = connections.call_group(&Target::address("127.0.0.1:1"), request, LONG).await;
     assert!(
-        matches!(&refused, Err(Error::InvalidArgument(reason)) if reason.contains("bytes")),
+        matches!(&refused, Err(CallError::Refused(Error::InvalidArgument(reason))) if reason.contains("bytes")),
         "{refused:?}"
     );
 }
@@ -314,7 +321,11 @@ async fn other_versions_and_unknown_messages_are_refused() {
     assert_eq!(status.code(), Code::FailedPrecondition);
     assert!(status.message().contains("version 99 is not supported"));
     assert_eq!(client.control(newer).await.expect_err("newer").code(), Code::FailedPrecondition);
-    let words = Envelope { version: 1, body: vec![1, 250, 3].into(), ..Envelope::default() };
+    let words = Envelope {
+        version: Versions::OURS.min,
+        body: vec![1, 250, 3].into(),
+        ..Envelope::default()
+    };
     assert_eq!(
         client.ask(words.clone()).await.expect_err("no words").code(),
         Code::InvalidArgument

@@ -1,28 +1,25 @@
-//! Tests for framed calls: format, limits, errors, and gRPC-only servers. The other call tests use
+//! Tests for framed calls: format, limits and errors. The other call tests use
 //! frames too.
 
-use crate::support::certificates::Authority;
 use crate::support::frames::{
     ASK, CANCEL, CONTROL, Client, FOR_CALLS, PART, REFUSAL, REPLY, STOP, frame,
 };
 use crate::support::relay::Relay;
 use crate::support::{HANGS, Node, Plan, SLOW, log, request, until};
-use futures::StreamExt;
-use futures::stream::Empty;
 use prost::Message;
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Body, ReadAt, ReadSet, Request};
+use proto::level::{Encoded, OLDEST};
+use proto::operation::{Call, Operation};
+use proto::request::{ReadAt, ReadSet};
 use proto::{Error, GroupId, codec};
-use rpc::wire::meridian_server::{Meridian, MeridianServer};
-use rpc::wire::{Envelope, Frame};
-use rpc::{CallError, Connections, Faults, Security, Target, async_trait};
+use rpc::wire::Envelope;
+use rpc::{CallError, Connections, Faults, Security, Target};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tonic::{Response, Status, Streaming};
 use tracing::Level;
 use truetime::Timestamp;
 
@@ -32,10 +29,10 @@ fn connections(security: Security) -> Connections {
     Connections::new(security, Arc::new(Faults::new(5)), 5)
 }
 
-fn envelope(request: &impl serde::Serialize) -> Vec<u8> {
-    let body = codec::encode(request).into();
+fn envelope(request: &impl Encoded) -> Vec<u8> {
+    let body = request.encoded().into();
     let within_us = LONG.as_micros() as u64;
-    Envelope { version: 1, body, within_us, ..Envelope::default() }.encode_to_vec()
+    Envelope { version: OLDEST, body, within_us, ..Envelope::default() }.encode_to_vec()
 }
 
 fn reply(content: &[u8]) -> Result<ControlReply, Error> {
@@ -47,7 +44,7 @@ fn reply(content: &[u8]) -> Result<ControlReply, Error> {
 async fn replies_have_the_numbers_of_their_requests() {
     let node = Node::start(Plan::new(1)).await;
     let mut client = Client::connect(&node, FOR_CALLS).await;
-    client.send(ASK, 3, &envelope(&request(HANGS))).await;
+    client.send(ASK, 3, &envelope(&request(HANGS).into_message())).await;
     client.send(CONTROL, 5, &envelope(&ControlRequest::Locks(GroupId(2)))).await;
     let (kind, number, content) = client.next().await.expect("a reply");
     assert_eq!((kind, number), (REPLY, 5));
@@ -60,8 +57,10 @@ async fn replies_have_the_numbers_of_their_requests() {
     let (kind, number, content) = client.next().await.expect("a refusal");
     assert_eq!((kind, number, content[0]), (REFUSAL, 6, tonic::Code::FailedPrecondition as u8));
     assert!(String::from_utf8_lossy(&content).contains("version 99 is not supported"));
-    let late =
-        Envelope { within_us: 1_000, ..Envelope::decode(&*envelope(&request(HANGS))).unwrap() };
+    let late = Envelope {
+        within_us: 1_000,
+        ..Envelope::decode(&*envelope(&request(HANGS).into_message())).unwrap()
+    };
     client.send(ASK, 7, &late.encode_to_vec()).await;
     let (kind, number, content) = client.next().await.expect("a refusal");
     assert_eq!((kind, number, content[0]), (REFUSAL, 7, tonic::Code::DeadlineExceeded as u8));
@@ -75,7 +74,7 @@ async fn a_server_logs_the_trace_of_a_request() {
     let connections = connections(Security::Plaintext);
     connections.trace_with(Arc::new(move || Some(context.to_owned())));
     let target = Target::address(node.address());
-    connections.try_ask(&target, &request(GroupId(1)), LONG).await.expect("a reply");
+    connections.call_group(&target, request(GroupId(1)), LONG).await.expect("a reply");
     assert!(log::has(Level::DEBUG, &["a traced request", context, "group=g1"]));
 }
 
@@ -133,7 +132,10 @@ async fn replies_wait_for_their_reader() {
     let other = connections(Security::Plaintext);
     let to = Target::address(node.address());
     for _ in 0..50 {
-        assert!(other.ask(&to, &request(GroupId(1)), LONG).await.is_ok(), "others are served");
+        assert!(
+            other.call_group(&to, request(GroupId(1)), LONG).await.is_ok(),
+            "others are served"
+        );
     }
     // The server has stopped executing this client's requests. It holds four replies, and the
     // socket buffers hold some more.
@@ -152,17 +154,18 @@ async fn a_large_request_does_not_share_the_connection() {
     let connections = connections(Security::Plaintext);
     let to = Target::address(&relay.address);
     for (bytes, opened) in [(0, 1), (250_000, 1), (300_000, 2), (10, 2), (5_000_000, 2)] {
-        let answer = connections.ask(&to, &sized(GroupId(1), bytes), LONG).await;
+        let answer = connections.call_group(&to, sized(GroupId(1), bytes), LONG).await;
         assert!(answer.is_ok(), "{bytes} bytes: {answer:?}");
         assert_eq!(relay.connections(), opened, "{bytes} bytes");
     }
 }
 
 /// Builds a request with a key of size `bytes`.
-fn sized(group: GroupId, bytes: usize) -> Request {
+fn sized(group: GroupId, bytes: usize) -> Call {
     let what = ReadSet::Keys(vec![vec![7_u8; bytes].into()]);
-    let body = Body::Snapshot { at: ReadAt::Exactly(Timestamp::from_micros(1)), what };
-    Request { body, ..request(group) }
+    let body =
+        Operation::Snapshot { at: ReadAt::Exactly(Timestamp::from_micros(1)), what: what.into() };
+    Call { operation: body, ..request(group) }
 }
 
 /// Requests over the limit wait at the caller, so they are known not to have been executed.
@@ -175,7 +178,7 @@ async fn a_connection_has_a_limited_number_of_requests() {
         let connections = connections(Security::Plaintext);
         let to = Target::address(node.address());
         let question = sized(HANGS, bytes);
-        let call = |_| tokio::spawn(connections.try_ask(&to, &question, 4 * LONG));
+        let call = |_| tokio::spawn(connections.call_group(&to, question.clone(), 4 * LONG));
         let cancelled: Vec<_> = (0..count).map(call).collect();
         let hanging = || node.seen.hanging.load(Ordering::SeqCst);
         until("the limit", || hanging() == limit).await;
@@ -185,7 +188,7 @@ async fn a_connection_has_a_limited_number_of_requests() {
         }
         // The server reads this request after all cancellations, and the cancelled calls have made
         // room for it.
-        assert!(connections.try_ask(&to, &request(GroupId(1)), LONG).await.is_ok(), "room again");
+        assert!(connections.call_group(&to, request(GroupId(1)), LONG).await.is_ok(), "room again");
         until("no call is left", || hanging() == 0).await;
         let calls: Vec<_> = (0..count).map(call).collect();
         until("the limit again", || hanging() == limit).await;
@@ -209,7 +212,7 @@ async fn a_stopping_server_names_the_last_request() {
     let gate = node.gate.clone();
     node.open(false);
     let mut client = Client::connect(&node, FOR_CALLS).await;
-    client.send(ASK, 1, &envelope(&request(SLOW))).await;
+    client.send(ASK, 1, &envelope(&request(SLOW).into_message())).await;
     until("the call waits", || node.seen.hung.load(Ordering::SeqCst) == 1).await;
     let stopping = tokio::spawn(node.server.shutdown(LONG));
     assert_eq!(client.next().await, Some((STOP, 1, Vec::new())));
@@ -265,7 +268,7 @@ async fn silence_is_noticed_at_both_ends() {
             _ = still.wait_for(|moving| !moving) => (wire, near, far),
         }
     });
-    let call = connections(Security::Plaintext).try_ask(&to, &request(HANGS), 4 * LONG);
+    let call = connections(Security::Plaintext).call_group(&to, request(HANGS), 4 * LONG);
     let call = tokio::spawn(call);
     until("the call hangs", || node.seen.hanging.load(Ordering::SeqCst) == 1).await;
     moving.send_replace(false);
@@ -278,57 +281,20 @@ async fn silence_is_noticed_at_both_ends() {
     until("the server notices it", || node.seen.hanging.load(Ordering::SeqCst) == 0).await;
 }
 
-/// A server from an earlier release that supports only gRPC.
-struct Old;
-
-#[async_trait]
-impl Meridian for Old {
-    type LinkStream = Empty<Result<Frame, Status>>;
-
-    async fn link(
-        &self,
-        _: tonic::Request<Streaming<Frame>>,
-    ) -> Result<Response<Self::LinkStream>, Status> {
-        Err(Status::unimplemented("it only has calls"))
-    }
-
-    async fn ask(&self, _: tonic::Request<Envelope>) -> Result<Response<Envelope>, Status> {
-        Err(Status::unimplemented("it only has control requests"))
-    }
-
-    async fn control(&self, _: tonic::Request<Envelope>) -> Result<Response<Envelope>, Status> {
-        let body = codec::encode(&Ok::<_, Error>(ControlReply::Done)).into();
-        Ok(Response::new(Envelope { version: 1, body, ..Envelope::default() }))
-    }
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_frames_is_named_as_too_old() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let to = Target::address(listener.local_addr().expect("bound").to_string());
+    let incoming = rpc::connections(listener, Security::Plaintext, rpc::ConnectionLimit::new(9));
+    let server = tonic::transport::Server::builder().add_routes(Default::default());
+    tokio::spawn(server.serve_with_incoming(incoming));
+    let answer = connections(Security::Plaintext).control(&to, &ControlRequest::Map, LONG).await;
+    let reason = answer.expect_err("it speaks only gRPC").to_string();
+    assert!(reason.ends_with("older than Meridian 0.1.6: upgrade it"), "{reason}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_without_frames_is_asked_once() {
-    let authority = Authority::new("old");
-    let cases =
-        [(Security::Plaintext, Security::Plaintext), (authority.node(1), authority.client())];
-    for (server, client) in cases {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let to = Target::address(listener.local_addr().expect("bound").to_string());
-        let opened = Arc::new(AtomicUsize::new(0));
-        let count = opened.clone();
-        let limit = rpc::ConnectionLimit::new(usize::MAX);
-        let incoming = rpc::connections(listener, server, limit).inspect(move |_| {
-            count.fetch_add(1, Ordering::SeqCst);
-        });
-        let server = tonic::transport::Server::builder().add_service(MeridianServer::new(Old));
-        tokio::spawn(server.serve_with_incoming(incoming));
-        let connections = connections(client);
-        for _ in 0..100 {
-            let answer = connections.control(&to, &ControlRequest::Map, LONG).await;
-            assert_eq!(answer, Ok(ControlReply::Done));
-        }
-        assert_eq!(opened.load(Ordering::SeqCst), 2, "one for the question, one for gRPC");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn only_a_newer_server_of_the_same_universe_is_asked_to_compact() {
+async fn only_a_server_of_the_same_universe_is_asked_to_compact() {
     let refusal = async |to: &Target, cluster: &str| match rpc::disk::compact(
         to,
         &Security::Plaintext,
@@ -339,14 +305,6 @@ async fn only_a_newer_server_of_the_same_universe_is_asked_to_compact() {
         Err(CallError::Refused(Error::FailedPrecondition(reason))) => reason,
         other => panic!("{other:?}"),
     };
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let old = Target::address(listener.local_addr().expect("bound").to_string());
-    let limit = rpc::ConnectionLimit::new(usize::MAX);
-    let incoming = rpc::connections(listener, Security::Plaintext, limit);
-    let server = tonic::transport::Server::builder().add_service(MeridianServer::new(Old));
-    tokio::spawn(server.serve_with_incoming(incoming));
-    assert!(refusal(&old, "c1").await.ends_with("upgrade the server"));
-
     let node = Node::start(Plan::new(1)).await;
     assert_eq!(
         refusal(&Target::address(node.address()), "c2").await,

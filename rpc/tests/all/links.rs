@@ -1,21 +1,20 @@
 //! Links between real servers on loopback.
 
+use crate::streams::{first, open, open_stream};
+use crate::support::frames::{BATCH, REFUSAL};
 use crate::support::{Node, Plan, hello, linked, log, number, numbered, until};
 use bytes::Bytes;
+use prost::Message;
 use proto::NodeId;
 use proto::control::LinkFault;
 use rpc::links::QueueLimits;
-use rpc::wire::meridian_client::MeridianClient;
 use rpc::wire::{self, Frame};
 use rpc::{Hello, Versions};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{mpsc, watch};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::transport::Channel;
-use tonic::{Code, Status, Streaming};
+use tokio::sync::watch;
 use tracing::Level;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,9 +246,7 @@ async fn a_number_is_one_node() {
     three.links.set_peers(BTreeMap::from([(NodeId(1), impostor.address())]));
     until("the wrong node", || three.report(1).error.contains("n2 is there instead of n1")).await;
     // A node that claims to be n1 opens a link to n1.
-    let (status, _) = open(&one, hello(1)).await.expect_err("a second n1");
-    assert_eq!(status.code(), Code::FailedPrecondition);
-    assert!(status.message().contains("both are n1"), "{}", status.message());
+    assert!(refusal(&one, 1).await.contains("both are n1"));
     // n2 comes back with an empty disk, so its node number is no longer valid (P9).
     two.stop().await;
     until("the end", || !one.is_linked(2)).await;
@@ -260,35 +257,11 @@ async fn a_number_is_one_node() {
     assert!(!one.is_linked(2));
 }
 
-/// Opens a link over gRPC with the given Hello. Returns a sender for further frames, and the frames
-/// that the node sends.
-async fn open(
-    to: &Node,
-    hello: Hello,
-) -> Result<(mpsc::Sender<Frame>, Streaming<Frame>), (Status, ())> {
-    let channel = Channel::from_shared(format!("http://{}", to.address())).expect("an address");
-    let channel = channel.connect().await.expect("a server listens");
-    let (frames, sent) = mpsc::channel(16);
-    let hello = wire::Hello {
-        cluster: hello.cluster,
-        node: hello.node.0,
-        instance: hello.instance,
-        version_min: hello.versions.min,
-        version_max: hello.versions.max,
-        address: hello.address,
-        host: hello.host,
-        clock: hello.clock,
-        // Older nodes do not set these fields.
-        stream: 0,
-        link: 0,
-    };
-    let first = Frame { hello: Some(hello), ..Frame::default() };
-    frames.send(first).await.expect("room");
-    let answer = MeridianClient::new(channel).link(ReceiverStream::new(sent)).await;
-    match answer {
-        Ok(answer) => Ok((frames, answer.into_inner())),
-        Err(status) => Err((status, ())),
-    }
+/// The reason why a node refuses a link from `node`.
+async fn refusal(to: &Node, node: u32) -> String {
+    let (_, kind, content) = open(to, &first(node, 1, 1)).await;
+    assert_eq!(kind, REFUSAL);
+    String::from_utf8_lossy(&content).into()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -298,39 +271,33 @@ async fn invalid_frames_end_the_link() {
     let damaged = Frame { messages: vec![numbered(1)], checksum: 1, ..Frame::default() };
     let again = Frame { hello: Some(wire::Hello::default()), ..Frame::default() };
     for (node, frame, reason) in [(31, damaged, "bad checksum"), (32, again, "a second Hello")] {
-        let (frames, mut heard) = open(&one, hello(node)).await.expect("welcome");
-        let first = heard.message().await.expect("a frame").expect("a frame");
-        assert_eq!(first.hello.expect("a Hello").node, 1);
+        let mut client = open_stream(&one, &first(node, 1, 1)).await;
         until("the link", || one.is_linked(node)).await;
-        frames.send(frame).await.expect("room");
-        assert!(matches!(heard.message().await, Ok(None)), "the link is closed");
+        client.send(BATCH, 0, &frame.encode_to_vec()).await;
+        assert_eq!(client.next().await, None, "the link is closed");
         until("the end", || !one.is_linked(node)).await;
         assert!(one.report(node).error.contains(reason));
         assert!(log::has(Level::WARN, &[&format!("n{node}"), reason]));
         assert_eq!(one.seen.count(node), 0, "damaged messages are not delivered");
     }
-    let (status, ()) = open(&one, Hello { node: NodeId(0), ..hello(1) }).await.expect_err("n0");
-    assert!(status.message().contains("node number 0"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lower_number_does_not_dial() {
     let five = Node::start(Plan::new(5)).await;
-    let (status, ()) = open(&five, hello(4)).await.expect_err("n4 waits for n5");
-    assert!(status.message().contains("n4 is dialled by n5"), "{}", status.message());
+    assert!(refusal(&five, 4).await.contains("n4 is dialled by n5"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newer_link_replaces_the_older() {
     let one = Node::start(Plan::new(1)).await;
-    let (_old_frames, mut old) = open(&one, hello(6)).await.expect("welcome");
-    assert!(old.message().await.expect("a frame").is_some(), "its Hello");
-    let (_new_frames, mut new) = open(&one, hello(6)).await.expect("welcome");
-    assert!(new.message().await.expect("a frame").is_some(), "its Hello");
-    assert!(matches!(old.message().await, Ok(None)), "the older link ends");
+    let mut old = open_stream(&one, &first(6, 1, 1)).await;
+    let mut new = open_stream(&one, &first(6, 1, 2)).await;
+    assert_eq!(old.next().await, None, "the older link ends");
     assert!(one.is_linked(6));
     assert!(one.links.send(NodeId(6), numbered(4)));
-    let frame = new.message().await.expect("a frame").expect("a frame");
+    let (.., content) = new.next().await.expect("a frame");
+    let frame = Frame::decode(&*content).expect("a frame");
     assert_eq!(frame.messages, [numbered(4)]);
     assert_eq!(one.report(6).connects, 2);
 }

@@ -1,30 +1,17 @@
-//! Tests for a link's two streams, using handcrafted frames and gRPC-only nodes.
+//! Tests for a link's two streams, with handcrafted frames.
 
 use crate::support::frames::{ASK, BATCH, Client, FOR_LINK, PART, REFUSAL};
 use crate::support::relay::Relay;
 use crate::support::{Node, Plan, hello, numbered, until};
 use bytes::Bytes;
 use crc32fast::Hasher;
-use futures::StreamExt;
-use futures::stream::{self, BoxStream};
-use parking_lot::Mutex;
 use prost::Message;
 use proto::NodeId;
-use rpc::async_trait;
-use rpc::wire::meridian_client::MeridianClient;
-use rpc::wire::meridian_server::{Meridian, MeridianServer};
-use rpc::wire::{self, Envelope, Frame};
+use rpc::wire::{self, Frame};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::sync::Arc;
-use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
-use tokio_stream::wrappers::TcpListenerStream;
-use tonic::transport::Channel;
-use tonic::{Request, Response, Status, Streaming};
 
 /// The first frame of a stream.
-fn first(node: u32, stream: u32, link: u64) -> Frame {
+pub fn first(node: u32, stream: u32, link: u64) -> Frame {
     let me = hello(node);
     let hello = wire::Hello {
         cluster: me.cluster,
@@ -67,7 +54,7 @@ async fn a_heartbeat_overtakes_a_large_message() {
 }
 
 /// Opens a stream to a node, and returns the node's answer.
-async fn open(to: &Node, first: &Frame) -> (Client, u8, Vec<u8>) {
+pub async fn open(to: &Node, first: &Frame) -> (Client, u8, Vec<u8>) {
     let mut client = Client::connect(to, FOR_LINK).await;
     client.send(BATCH, 0, &first.encode_to_vec()).await;
     let (kind, _, content) = client.next().await.expect("an answer");
@@ -75,7 +62,7 @@ async fn open(to: &Node, first: &Frame) -> (Client, u8, Vec<u8>) {
 }
 
 /// Opens a stream that the node accepts.
-async fn open_stream(to: &Node, first: &Frame) -> Client {
+pub async fn open_stream(to: &Node, first: &Frame) -> Client {
     let (client, kind, content) = open(to, first).await;
     assert_eq!(kind, BATCH);
     let theirs = Frame::decode(&*content).expect("a frame").hello.expect("a Hello");
@@ -148,120 +135,4 @@ async fn invalid_streams_are_refused() {
         until("the end", || one.report(4).error.contains(reason)).await;
     }
     assert_eq!(one.seen.count(4), 0);
-}
-
-/// A node from an earlier release that supports only gRPC.
-#[derive(Clone, Default)]
-struct Old {
-    /// Whether its links have two streams.
-    has_two: bool,
-    /// The received messages, grouped by stream.
-    streams: Arc<Mutex<Vec<Vec<Bytes>>>>,
-}
-
-#[async_trait]
-impl Meridian for Old {
-    type LinkStream = BoxStream<'static, Result<Frame, Status>>;
-
-    async fn link(
-        &self,
-        request: Request<Streaming<Frame>>,
-    ) -> Result<Response<Self::LinkStream>, Status> {
-        let mut frames = request.into_inner();
-        let streams = self.streams.clone();
-        let hello = frames.message().await?.and_then(|frame| frame.hello).expect("a Hello");
-        let index = streams.lock().len();
-        streams.lock().push(Vec::new());
-        tokio::spawn(async move {
-            while let Ok(Some(frame)) = frames.message().await {
-                streams.lock()[index].extend(frame.messages);
-            }
-        });
-        let answer = first(1, if self.has_two { hello.stream } else { 0 }, 0);
-        Ok(Response::new(stream::iter([Ok(answer)]).chain(stream::pending()).boxed()))
-    }
-
-    async fn ask(&self, _: Request<Envelope>) -> Result<Response<Envelope>, Status> {
-        Err(Status::unimplemented("it only has links"))
-    }
-
-    async fn control(&self, _: Request<Envelope>) -> Result<Response<Envelope>, Status> {
-        Err(Status::unimplemented("it only has links"))
-    }
-}
-
-impl Old {
-    /// Starts the node. It stops when the returned runtime is dropped.
-    fn start(&self) -> (SocketAddr, Runtime) {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-        listener.set_nonblocking(true).expect("a socket");
-        let address = listener.local_addr().expect("bound");
-        let old = self.clone();
-        let runtime = Runtime::new().expect("a runtime");
-        runtime.spawn(async move {
-            let listener = TcpListener::from_std(listener).expect("it does not block");
-            let server = tonic::transport::Server::builder().add_service(MeridianServer::new(old));
-            server.serve_with_incoming(TcpListenerStream::new(listener)).await
-        });
-        (address, runtime)
-    }
-}
-
-/// Sends 100 messages to n1, numbered from 0. The odd ones may overtake others.
-fn send_hundred(from: &Node) {
-    for number in 0..100 {
-        let sent = match number % 2 {
-            0 => from.links.send(NodeId(1), numbered(number)),
-            _ => from.links.send_ahead(NodeId(1), numbered(number)),
-        };
-        assert!(sent);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn older_nodes_get_grpc_until_they_are_upgraded() {
-    let all: Vec<Bytes> = (0..100).map(numbered).collect();
-    let (even, odd): (Vec<Bytes>, Vec<Bytes>) =
-        all.iter().cloned().partition(|message| message[7] % 2 == 0);
-    for (has_two, expected) in [(false, vec![all]), (true, vec![even, odd])] {
-        let old = Old { has_two, ..Old::default() };
-        let (address, runtime) = old.start();
-        let two = Node::start(Plan::new(2)).await;
-        two.links.set_peers(BTreeMap::from([(NodeId(1), address.to_string())]));
-        until("the link", || two.is_linked(1)).await;
-        send_hundred(&two);
-        until("all messages", || old.streams.lock().iter().flatten().count() == 100).await;
-        assert_eq!(*old.streams.lock(), expected);
-        runtime.shutdown_background();
-        until("its end", || !two.is_linked(1)).await;
-        let new = Node::start(Plan::new(1).listen(address)).await;
-        until("the new link", || two.is_linked(1) && new.is_linked(2)).await;
-        assert_eq!(new.limit.open(), 2, "frames need a connection for each stream");
-        send_hundred(&two);
-        until("all messages", || new.seen.count(2) == 100).await;
-        two.stop().await;
-        new.stop().await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn older_nodes_open_grpc_streams() {
-    let one = Node::start(Plan::new(1)).await;
-    let channel = Channel::from_shared(format!("http://{}", one.address())).expect("an address");
-    let mut client = MeridianClient::new(channel.connect().await.expect("it listens"));
-    let mut opened = Vec::new();
-    for number in [1, 2] {
-        let frames = stream::iter([first(2, number, 0), batch(vec![numbered(number.into())])]);
-        let answer = client.link(frames.chain(stream::pending())).await.expect("it is accepted");
-        let mut answer = answer.into_inner();
-        let hello = answer.message().await.expect("a frame").expect("a frame").hello;
-        assert_eq!(hello.expect("a Hello").stream, number);
-        until("its message", || one.seen.count(2) == number as usize).await;
-        opened.push(answer);
-    }
-    assert!(one.links.send(NodeId(2), numbered(5)) && one.links.send_ahead(NodeId(2), numbered(6)));
-    for (answer, number) in opened.iter_mut().zip([5, 6]) {
-        let frame = answer.message().await.expect("a frame").expect("a frame");
-        assert_eq!(frame.messages, [numbered(number)]);
-    }
 }

@@ -30,7 +30,7 @@ fn connections(security: Security) -> Connections {
 
 /// Sends a request with the given certificates, and returns why it failed.
 async fn refused(security: Security, to: &Target) -> String {
-    match connections(security).try_ask(to, &request(GroupId(1)), LONG).await {
+    match connections(security).call_group(to, request(GroupId(1)), LONG).await {
         Err(CallError::Unreachable { reason, .. }) => reason,
         other => panic!("expected a refusal: {other:?}"),
     }
@@ -54,7 +54,7 @@ async fn nodes_and_clients_of_one_authority_work_together() {
     until("messages", || nodes[0].seen.count(2) == 1 && nodes[1].seen.count(1) == 1).await;
     let client = connections(authority.client());
     for to in [Target::address(nodes[0].address()), Target::node(NodeId(1), nodes[0].address())] {
-        assert!(client.ask(&to, &request(GroupId(1)), LONG).await.is_ok(), "{to}");
+        assert!(client.call_group(&to, request(GroupId(1)), LONG).await.is_ok(), "{to}");
     }
     for node in nodes {
         node.stop().await;
@@ -202,7 +202,7 @@ async fn a_server_with_the_certificate_of_another_host_is_refused() {
     assert!(reason.contains("the peer's certificate is for another name"), "{reason}");
     let client = connections(authority.client());
     let as_node = Target::node(NodeId(1), node.address());
-    assert!(client.ask(&as_node, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(client.call_group(&as_node, request(GroupId(1)), LONG).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -225,7 +225,9 @@ async fn renewed_certificates_are_used_without_a_restart() {
     );
     authority.sign("n1", &[node_name(NodeId(1)), "127.0.0.1".into()], Valid::Now);
     assert!(tls.refresh().expect("good files"));
-    assert!(connections(authority.client()).ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(
+        connections(authority.client()).call_group(&to, request(GroupId(1)), LONG).await.is_ok()
+    );
 }
 
 #[test]
@@ -263,7 +265,9 @@ async fn a_certificate_in_any_list_is_refused() {
     let to = Target::address(node.address());
     let reason = refused(authority.client(), &to).await;
     assert!(reason.to_lowercase().contains("revoked"), "{reason}");
-    assert!(connections(authority.node(2)).ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+    assert!(
+        connections(authority.node(2)).call_group(&to, request(GroupId(1)), LONG).await.is_ok()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,12 +11,15 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::request::{Body, Members, ReadSet, Reply, Request};
+use proto::operation::Selection;
+use proto::operation::{Call, Operation};
+use proto::request::{Members, ReadSet};
 use proto::{Error, GroupId, Key, KeyRange, NodeId};
 use spanserver::storage::{Durability, Engine, WriteOp};
 use std::sync::Arc;
 use truetime::Timestamp;
-use txn::client::{Client, ClientConfig, Compared, HashPlacement, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientConfig, Compared, HashPlacement};
 
 const G1: GroupId = GroupId(1);
 const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -70,8 +73,8 @@ pub(crate) fn stage() -> Result<Stage, Violation> {
 /// Changes the group's voters and waits until all members know the new configuration.
 pub(crate) fn change(stage: &mut Stage, voters: &'static [NodeId]) -> Result<(), Violation> {
     let members = Members { voters: voters.iter().copied().collect(), ..Members::default() };
-    let body = Body::Members(members);
-    run(stage, |client| async move { client.router().ask(G1, body).await }.boxed())?;
+    let body = Operation::Members(members);
+    run(stage, |client| async move { client.router().call(G1, body).await }.boxed())?;
     stage.world.run_for(5_000_000)?;
     assert!(stage.world.all_agree_on_members());
     Ok(())
@@ -105,18 +108,21 @@ fn change_value(stage: &mut Stage, key: Key, at: Timestamp) {
 /// Makes n3 return one row per range read, like a different version with a lower limit.
 struct ShortPages(Arc<ClientPort>);
 
-impl Transport for ShortPages {
-    fn call(&self, node: NodeId, mut request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for ShortPages {
+    fn send(&self, node: NodeId, mut request: Call) -> Sent {
         if node == NodeId(3)
-            && let Body::Snapshot { what: ReadSet::Range { max_rows, .. }, .. } = &mut request.body
+            && let Operation::Snapshot {
+                what: Selection::Plain(ReadSet::Range { max_rows, .. }),
+                ..
+            } = &mut request.operation
         {
             *max_rows = 1;
         }
-        self.0.call(node, request)
+        self.0.send(node, request)
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        self.0.cast(node, request);
+    fn post(&self, node: NodeId, request: Call) {
+        self.0.post(node, request);
     }
 
     fn nodes(&self) -> Vec<NodeId> {

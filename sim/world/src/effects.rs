@@ -125,8 +125,7 @@ impl World {
                 Ok(())
             }
             Effect::Send(to, envelope) => {
-                let reads = |node| self.nodes[&node].levels.program;
-                let envelope = self.sign(node, envelope).for_level(reads(node).min(reads(to)));
+                let envelope = self.sign(node, envelope);
                 let message = &envelope.message;
                 self.check_sender(node, message)?;
                 self.record_promises(node, message)?;

@@ -10,9 +10,7 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::task::{ArcWake, waker};
 use parking_lot::Mutex;
-use proto::level::NEWEST;
 use proto::operation::Call;
-use proto::operation::TERMS_LEVEL;
 use proto::request::{Members, Reply};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
@@ -26,8 +24,6 @@ use truetime::{Interval, TrueTime};
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
 use txn::sizes::Sizes;
-
-pub use crate::released::Wishes;
 
 /// The channel on which a client receives the answer to a request.
 pub type Answer = oneshot::Sender<Result<Reply, Error>>;
@@ -54,17 +50,8 @@ pub(crate) enum Errand {
     Death,
 }
 
-/// Takes the errands of clients.
-pub(crate) trait Outbox: Send + Sync {
-    fn push(&self, errand: Errand);
-}
-
-/// The world collects the errands each time it has polled the clients.
-impl Outbox for Mutex<Vec<Errand>> {
-    fn push(&self, errand: Errand) {
-        self.lock().push(errand);
-    }
-}
+/// The errands of clients. The world collects them each time it has polled the clients.
+pub(crate) type Outbox = Mutex<Vec<Errand>>;
 
 /// What the clients know about the world.
 #[derive(Default)]
@@ -74,15 +61,13 @@ pub(crate) struct Calls {
     /// `None` unless the world records.
     pub recording: Option<Recording>,
     pub absolute_ns: Arc<AtomicU64>,
-    /// The newest level that each node's program reads.
-    pub programs: BTreeMap<NodeId, u32>,
     pub sizes: Sizes,
 }
 
 /// A client's connection to the world, which provides its transport and its clock.
 #[derive(Clone)]
 pub struct ClientPort {
-    pub(crate) outbox: Arc<dyn Outbox>,
+    pub(crate) outbox: Arc<Outbox>,
     pub(crate) calls: Arc<Mutex<Calls>>,
     /// The number that the world has given to the client.
     #[doc(hidden)]
@@ -95,19 +80,19 @@ pub struct ClientPort {
 
 impl ClientPort {
     /// Creates a port with its own clock.
-    pub(crate) fn to(outbox: Arc<dyn Outbox>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
+    pub(crate) fn new(outbox: Arc<Outbox>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
         ClientPort { outbox, calls: Arc::default(), number: 0, nodes, clock, life: Arc::default() }
     }
 
     /// Spawns a task.
     pub fn spawn(&self, task: BoxFuture<'static, ()>) {
-        self.outbox.push(Errand::Spawn(task));
+        self.outbox.lock().push(Errand::Spawn(task));
     }
 
     /// Damages a node's disk, unless a group would lose data. Returns whether the disk was damaged.
     pub async fn damage(&self, node: NodeId, what: Damage) -> bool {
         let (sender, done) = oneshot::channel();
-        self.outbox.push(Errand::Damage(node, what, sender));
+        self.outbox.lock().push(Errand::Damage(node, what, sender));
         done.await.unwrap_or(false)
     }
 
@@ -115,7 +100,7 @@ impl ClientPort {
     /// received the message.
     pub async fn found(&self, group: GroupId, founder: NodeId) -> bool {
         let (sender, done) = oneshot::channel();
-        self.outbox.push(Errand::Found(group, founder, sender));
+        self.outbox.lock().push(Errand::Found(group, founder, sender));
         done.await.unwrap_or(false)
     }
 }
@@ -124,7 +109,7 @@ impl Network for ClientPort {
     fn send(&self, node: NodeId, call: Call) -> Sent {
         let (sender, answer) = oneshot::channel();
         if self.life.lock().goes_on() {
-            self.outbox.push(Errand::Call(self.number, node, call, Some(sender)));
+            self.outbox.lock().push(Errand::Call(self.number, node, call, Some(sender)));
         }
         let life = self.life.clone();
         // A dropped sender means that the message was lost. The future then never completes, and
@@ -140,16 +125,8 @@ impl Network for ClientPort {
 
     fn post(&self, node: NodeId, call: Call) {
         if self.life.lock().goes_on() {
-            self.outbox.push(Errand::Call(self.number, node, call, None));
+            self.outbox.lock().push(Errand::Call(self.number, node, call, None));
         }
-    }
-
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.calls.lock().programs.get(&node).is_some_and(|level| *level >= TERMS_LEVEL)
-    }
-
-    fn level(&self, node: NodeId) -> u32 {
-        self.calls.lock().programs.get(&node).map_or(NEWEST, |level| TERMS_LEVEL.max(*level))
     }
 
     fn sizes(&self) -> Sizes {
@@ -178,7 +155,7 @@ impl ClientClock for ClientPort {
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let (sender, rung) = oneshot::channel();
-        self.outbox.push(Errand::Sleep(duration, sender));
+        self.outbox.lock().push(Errand::Sleep(duration, sender));
         rung.map(|_| ()).boxed()
     }
 }

@@ -8,7 +8,7 @@ use crate::options::Options;
 use crate::stage::{Stage, key_in};
 use futures::FutureExt;
 use proto::command::{Pin, Retention};
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{Error, GroupId, NodeId};
 use spanserver::storage::Engine;
 use truetime::Timestamp;
@@ -48,8 +48,8 @@ fn read_pinned_snapshot(idle_horizon_is_now: bool) -> Result<(), Violation> {
     let at = now(&stage);
     let until = Timestamp::MAX;
     let pins = [(1, Pin { at, until })].into();
-    let retain = Body::Retain(Retention { version: 1, period_ms: RETENTION_MS, pins });
-    run(&mut stage, |client| async move { client.router().ask(G1, retain).await }.boxed())?;
+    let retain = Operation::Retain(Retention { version: 1, period_ms: RETENTION_MS, pins });
+    run(&mut stage, |client| async move { client.router().call(G1, retain).await }.boxed())?;
     stage.world.run_for(IDLE_US)?;
 
     let idle = stage.world.servers().filter(|(_, server)| server.horizon().is_none());

@@ -84,7 +84,6 @@ pub mod plants;
 mod probe;
 pub mod program;
 mod recording;
-mod released;
 pub mod run;
 pub mod scenario;
 pub mod schema;

@@ -115,9 +115,6 @@ pub struct Options {
     /// How long history is kept. 0 means the production default of one hour, which is longer than a
     /// run.
     pub retention_ms: u64,
-    /// The universe's format level, which is the highest level at which data may be written (E2).
-    /// At level 3 and above, clients write values that contain the commit timestamp.
-    pub level: u32,
     /// The probability that the operator's turn begins with a lost or damaged disk.
     pub damage: f64,
     /// Whether the operator repeatedly sends each membership change to all nodes concurrently.
@@ -226,7 +223,6 @@ impl Options {
             upgrade_every_us: 0,
             levels: Levels::default(),
             retention_ms: 0,
-            level: NEWEST,
             damage: 0.0,
             eager: false,
             lasting: Lasting::Nothing,
@@ -276,7 +272,6 @@ impl Options {
             upgrade_every_us: 0,
             levels: Levels::default(),
             retention_ms: 0,
-            level: NEWEST,
             damage: 0.0,
             eager: false,
             lasting: Lasting::Nothing,
@@ -494,9 +489,7 @@ impl Options {
     /// Configures an upgrade that replaces every node's program under load. Some runs have no other
     /// faults that could keep a node from serving.
     fn upgrade(&mut self, rng: &mut SeededRng) {
-        self.level = 1;
-        let program = pick(rng, &[1, 2]);
-        self.levels = Levels { program, retain: program + 1, ..Levels::default() };
+        self.levels = Levels { retain: NEWEST + 1, ..Levels::default() };
         self.upgrade_every_us = pick(rng, &[30_000, 100_000, 300_000]);
         self.workload = pick(rng, &[Work::Bank, Work::ListAppend]);
         self.think_us = pick(rng, &[50_000, 200_000]);

@@ -4,8 +4,6 @@
 use crate::scenario::Scenario;
 use proto::plant::{Fault, Suite, has_fault};
 
-pub use crate::released::{CONTROLS, Control};
-
 proto::faults! {
     Kernel {
         /// Clocks report an error bound of 0.

@@ -6,7 +6,6 @@ use crate::node::Action;
 use crate::surroundings::Party;
 use crate::world::{World, stream};
 use proto::NodeId;
-use proto::level::NEWEST;
 use proto::operation::Call;
 use rand::RngExt;
 use spanserver::Message;
@@ -39,7 +38,7 @@ pub(crate) const SCALED: Sizes = Sizes {
 impl World {
     /// For some seeds, lets ordinary transactions escalate, spill and stage. Call it first.
     pub(crate) fn shrink_by_seed(&mut self, seed: u64) {
-        if seed % SHRUNK_EVERY == SHRUNK_EVERY - 1 && self.options.level == NEWEST {
+        if seed % SHRUNK_EVERY == SHRUNK_EVERY - 1 {
             let mut rng = stream(seed, 10);
             let (portion_keys, escalation_spans) =
                 (rng.random_range(1..=2), rng.random_range(2..=6));
@@ -115,10 +114,7 @@ impl World {
     pub(crate) fn relay(&mut self, relay: NodeId, to: NodeId, id: RequestId, call: Call) {
         self.note(|| format!("{relay} passes r{} on to {to}", id.0));
         self.relays.insert(id, relay);
-        let is_new = self.nodes[&to].levels.program >= proto::staging::LEVEL;
-        for delay in
-            self.delays(Party::Server(relay), Party::Server(to)).into_iter().filter(|_| is_new)
-        {
+        for delay in self.delays(Party::Server(relay), Party::Server(to)) {
             self.schedule(
                 delay,
                 Action::Request { to, id, call: Call { onward: None, ..call.clone() } },

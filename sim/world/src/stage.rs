@@ -134,7 +134,7 @@ fn open_client(
     let port = Arc::new(world.port(nodes, steady(0, world.options.epsilon_us * 1_000)));
     *clients += 1;
     let config = ClientConfig { client: *clients, seed: seed ^ *clients, ..config };
-    (Client::over(port.clone(), port.clone(), Arc::new(placement(groups)), config), port)
+    (Client::new(port.clone(), port.clone(), Arc::new(placement(groups)), config), port)
 }
 
 fn placement(groups: u32) -> HashPlacement {

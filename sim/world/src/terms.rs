@@ -14,7 +14,6 @@ use crate::workloads::validating::Validating;
 use crate::workloads::yielding::Yielding;
 use crate::world::World;
 use proto::GroupId;
-use proto::operation::TERMS_LEVEL;
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ const ELECTED_WITHIN_US: u64 = 3_000_000;
 /// By then, the groups have forgotten the outcomes of a run (X9).
 const FORGOTTEN_WITHIN_US: u64 = 340_000_000;
 
-/// A scenario with terms. In the first three, clients read ranges page by page.
+/// A scenario with terms. In the first two, clients read ranges page by page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Scenario {
@@ -32,8 +31,6 @@ pub enum Scenario {
     Hashed,
     /// Key ranges move between groups.
     Moving,
-    /// Like `Moving`, but every second node is too old for terms.
-    Mixed,
     /// Clients leave transactions idle, cancel commits, and use snapshot isolation.
     Yielding,
     /// Optimistic transactions run beside locking ones.
@@ -51,7 +48,6 @@ impl Scenario {
     pub const ALL: &[Scenario] = &[
         Scenario::Hashed,
         Scenario::Moving,
-        Scenario::Mixed,
         Scenario::Yielding,
         Scenario::Validating,
         Scenario::Loading,
@@ -62,8 +58,6 @@ impl Scenario {
 
 /// Each planted fault, the scenario that exposes it, and the checker that must detect it alone.
 pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
-    (txn::plants::TERM_SENT_TO_OLDER, Scenario::Mixed, "levels"),
-    (txn::plants::REQUIRED_TERM_DROPPED, Scenario::Mixed, "snapshot"),
     (spanserver::plants::BACKWARD_RESUME_INCLUSIVE, Scenario::Moving, "snapshot"),
     (txn::plants::LATER_RANGE_UNCHECKED, Scenario::Moving, "snapshot"),
     (txn::plants::PROBE_RETURNED, Scenario::Moving, "history"),
@@ -100,16 +94,11 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
             return run_large(scenario == Scenario::Steady, seed, checker, trace);
         }
         Scenario::Hashed => scenario::Scenario::FollowerReads,
-        Scenario::Moving
-        | Scenario::Mixed
-        | Scenario::Yielding
-        | Scenario::Validating
-        | Scenario::Loading => scenario::Scenario::SplitMerge,
+        Scenario::Moving | Scenario::Yielding | Scenario::Validating | Scenario::Loading => {
+            scenario::Scenario::SplitMerge
+        }
     };
-    let mut options = scenario::options(like, seed);
-    if scenario == Scenario::Mixed {
-        options.level = TERMS_LEVEL - 1;
-    }
+    let options = scenario::options(like, seed);
     let workload: Arc<dyn Workload> = match scenario {
         Scenario::Yielding => Arc::new(Yielding::new(&options)),
         Scenario::Validating => Arc::new(Validating::new(&options)),
@@ -117,11 +106,6 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     };
     let mut world = World::new(seed, options, trace);
     world.loads = scenario == Scenario::Loading;
-    if scenario == Scenario::Mixed {
-        for node in world.node_ids().into_iter().skip(seed as usize % 2).step_by(2) {
-            world.install(node, TERMS_LEVEL - 1);
-        }
-    }
     world.shrink_by_seed(seed);
     world.listen_to(checker);
     guarded(|| scenario::play(&mut world, seed, workload))

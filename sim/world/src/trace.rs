@@ -9,8 +9,6 @@ use spanserver::{Beat, BeatTaken, Message};
 use std::cell::Cell;
 use std::fmt::Write;
 
-pub use crate::released::request;
-
 thread_local! {
     /// The transaction to trace, and whether a line of it was printed. It is no argument, because
     /// the released functions that create worlds cannot get one.
@@ -136,10 +134,8 @@ fn id(id: &SnapshotId) -> String {
 /// Describes a call, and the terms of its message.
 pub(crate) fn call(call: &Call) -> String {
     let text = operation(&call.operation);
-    if !call.operation.has_terms() {
-        return text;
-    }
-    format!("{text} {:?}", call.clone().into_message().extras())
+    let terms = call.operation.terms();
+    if terms.is_empty() { text } else { format!("{text} {terms:?}") }
 }
 
 pub(crate) fn operation(operation: &Operation) -> String {

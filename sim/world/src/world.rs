@@ -1,6 +1,6 @@
 //! The world's event queue, nodes and event handling.
 
-use crate::checkers::{levels, truetime_contains};
+use crate::checkers::truetime_contains;
 use crate::disturbances::Disturbances;
 use crate::effects::in_order;
 use crate::executor::{Answer, Calls, ClientPort, Errand, Executor};
@@ -253,7 +253,6 @@ impl World {
             filter: Filter::of_this_thread(),
         };
         for node in world.node_ids() {
-            world.install(node, world.options.levels.program);
             world.schedule(0, Action::Restart { node });
         }
         world.schedule(0, Action::Map);
@@ -289,17 +288,11 @@ impl World {
     }
 
     pub(crate) fn port_with(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        let mut port = ClientPort::to(self.outbox.clone(), nodes, clock);
+        let mut port = ClientPort::new(self.outbox.clone(), nodes, clock);
         port.calls = self.calls.clone();
         port.number = self.clients;
         self.clients += 1;
         port
-    }
-
-    /// Gives a node a program that reads levels up to `program`. The node must be down.
-    pub(crate) fn install(&mut self, node: NodeId, program: u32) {
-        self.node(node).levels.program = program;
-        self.calls.lock().programs.insert(node, program);
     }
 
     /// Spawns a client task.
@@ -470,7 +463,6 @@ impl World {
                 self.note_about(self.caller(id).txn.as_slice(), || {
                     format!("client -> {to} r{} {} {}", id.0, call.group, trace::call(&call))
                 });
-                self.judge(levels::readable(to, self.nodes[&to].levels.program, &call))?;
                 if let Some(Commit { txn, .. }) = self.commits.get(&id) {
                     let now_ns = self.now_ns();
                     let handled = Handled { node: to, arrived_ns: now_ns, left_ns: None };
@@ -704,7 +696,6 @@ impl World {
             })?;
         let mut server = server;
         server.set_places(self.places.clone());
-        server.may_write(self.options.level);
         server.set_sizes(self.sizes);
         server.set_cluster_time(self.keepers.is_some());
         let now_ns = self.now_ns();
@@ -893,9 +884,9 @@ impl World {
                 self.executor.run_ready();
             }
             // The trace of each seed depends on this order.
-            errands.sort_by_key(|errand| match errand {
+            errands.sort_by_cached_key(|errand| match errand {
                 Errand::Sleep(..) => 0,
-                Errand::Call(_, _, call, _) => 1 + u8::from(call.operation.has_terms()),
+                Errand::Call(_, _, call, _) => 1 + u8::from(!call.operation.terms().is_empty()),
                 Errand::Damage(..) => 3,
                 Errand::Found(..) => 4,
                 _ => 5,

@@ -1,15 +1,18 @@
 //! E6: groups with a replica that cannot read a chosen command.
 
 use crate::storage::{Durability, Engine, Memory, WriteOp};
-use crate::{Event, Levels, Message, Server, Settings, found};
+use crate::{Input, Levels, Message, Server, Settings, found};
 use paxos::{Entry, Payload};
 use proto::command::Retention;
-use proto::request::{Body, ReadSet, Reply, Request};
+use proto::level::{NEWEST, OLDEST};
+use proto::operation::{Call, Operation};
+use proto::request::{ReadSet, Reply};
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot, codec};
 use std::collections::BTreeMap;
 use truetime::Interval;
 use txn::server::RequestId;
 
+const NEWER_LEVEL: u32 = NEWEST + 1;
 const GROUP: GroupId = GroupId(1);
 /// A command that only a newer program can read.
 const NEWER: &[u8] = b"{\"after\":1}";
@@ -17,7 +20,7 @@ const NEWER: &[u8] = b"{\"after\":1}";
 struct Node {
     server: Server,
     engine: Memory,
-    inbox: Vec<Event>,
+    inbox: Vec<Input>,
 }
 
 /// Replicas that run on one thread with a simulated clock.
@@ -65,17 +68,17 @@ impl Replicas {
             let now = self.now();
             let mut sent: Vec<(NodeId, NodeId, Message)> = Vec::new();
             for (id, node) in &mut self.nodes {
-                let out = node.server.step(now, std::mem::take(&mut node.inbox));
+                let out = node.server.advance(now, std::mem::take(&mut node.inbox)).output;
                 node.engine.write(&out.apply, Durability::Buffered).unwrap();
                 if let Some(persist) = out.persist {
                     node.engine.write(&persist.ops, Durability::Synced).unwrap();
-                    node.inbox.push(Event::Persisted { batch: persist.batch });
+                    node.inbox.push(Input::Persisted { batch: persist.batch });
                 }
                 sent.extend(out.send.into_iter().map(|(to, message)| (*id, to, message)));
             }
             for (from, to, message) in sent {
                 if let Some(node) = self.nodes.get_mut(&to) {
-                    node.inbox.push(Event::Message { from, message });
+                    node.inbox.push(Input::Envelope(from, message.into()));
                 }
             }
         }
@@ -89,12 +92,19 @@ impl Replicas {
 
     /// Sends a request to a node and returns its reply, or `None` if it does not reply in the same
     /// step.
-    fn ask(&mut self, node: u32, body: Body) -> Option<Result<Reply, Error>> {
+    fn ask(&mut self, node: u32, body: Operation) -> Option<Result<Reply, Error>> {
         let now = self.now();
         let deadline = now.latest().plus_micros(1_000_000);
-        let request = Request { group: GROUP, generation: 0, ballot: None, deadline, body };
+        let call = Call {
+            group: GROUP,
+            generation: 0,
+            ballot: None,
+            deadline,
+            onward: None,
+            operation: body,
+        };
         let node = self.nodes.get_mut(&NodeId(node)).unwrap();
-        let out = node.server.step(now, [Event::Request { id: RequestId(1), request }]);
+        let out = node.server.advance(now, [Input::Call(RequestId(1), call)]).output;
         out.reply.into_iter().next().map(|answer| answer.leave(now).1)
     }
 
@@ -156,7 +166,7 @@ fn it_leads_only_to_hand_over() {
 fn the_only_replica_says_why_it_does_not_serve() {
     let mut replicas = Replicas::of(&[&[NEWER]]);
     replicas.until("it stops", |all| all.group(1).stopped().is_some());
-    let answer = replicas.ask(1, Body::SafeTime { what: ReadSet::Keys(Vec::new()) });
+    let answer = replicas.ask(1, Operation::SafeTime { what: ReadSet::Keys(Vec::new()) });
     let Some(Err(Error::FailedPrecondition(why))) = answer else { panic!("{answer:?}") };
     let newest = format!("reads up to level {}; start a newer program", proto::level::NEWEST);
     assert!(why.contains(&newest), "{why}");
@@ -166,21 +176,27 @@ fn the_only_replica_says_why_it_does_not_serve() {
 /// it.
 #[test]
 fn what_needs_a_newer_level_than_the_universe_has_is_not_proposed() {
-    let settings = Settings { levels: upgrade(2), ..Settings::default() };
+    let settings = Settings { levels: upgrade(NEWER_LEVEL), ..Settings::default() };
     let mut replicas = Replicas::with(&settings, &[&[]]);
     replicas.until("it serves", |all| all.serves(1));
-    let newer = || Body::Retain(Retention::default());
+    let newer = || Operation::Retain(Retention::default());
     let last = replicas.group(1).status().last;
     let Some(Err(Error::FailedPrecondition(why))) = replicas.ask(1, newer()) else { panic!() };
-    assert!(why.contains("needs level 2, and the universe has level 1"), "{why}");
+    assert!(
+        why.contains(&format!("needs level {NEWER_LEVEL}, and the universe has level {OLDEST}")),
+        "{why}"
+    );
 
-    // The data folder is now at level 2, so the universe may already be at that level without the
+    // The data folder is now at that level, so the universe may already be at that level without the
     // server knowing.
-    replicas.nodes.get_mut(&NodeId(1)).unwrap().server.folder_names(2);
+    replicas.nodes.get_mut(&NodeId(1)).unwrap().server.folder_names(NEWER_LEVEL);
     let Some(Err(Error::ResourceExhausted(why))) = replicas.ask(1, newer()) else { panic!() };
-    assert!(why.contains("needs level 2") && why.contains("try again"), "{why}");
+    assert!(
+        why.contains(&format!("needs level {NEWER_LEVEL}")) && why.contains("try again"),
+        "{why}"
+    );
     assert_eq!(replicas.group(1).status().last, last);
-    replicas.nodes.get_mut(&NodeId(1)).unwrap().server.may_write(2);
+    replicas.nodes.get_mut(&NodeId(1)).unwrap().server.may_write(NEWER_LEVEL);
     assert_eq!(replicas.ask(1, newer()), None, "it is being replicated");
     assert_eq!(replicas.group(1).status().last, last.next());
 }
@@ -189,20 +205,23 @@ fn what_needs_a_newer_level_than_the_universe_has_is_not_proposed() {
 #[test]
 fn an_older_program_stops_at_a_newer_command_and_a_newer_one_continues() {
     let newer = codec::encode(&Command::Retain(Retention::default()));
-    let settings = Settings { levels: upgrade(1), ..Settings::default() };
+    let settings = Settings { levels: upgrade(NEWEST), ..Settings::default() };
     let mut replicas = Replicas::with(&settings, &[&[&newer]]);
     replicas.until("it stops", |all| all.group(1).stopped().is_some());
     let why = replicas.group(1).stopped().unwrap();
-    assert!(why.contains("needs level 2, this one reads up to level 1"), "{why}");
+    assert!(
+        why.contains(&format!("needs level {NEWER_LEVEL}, this one reads up to level {NEWEST}")),
+        "{why}"
+    );
     let node = replicas.nodes.get_mut(&NodeId(1)).unwrap();
-    let settings = Settings { levels: upgrade(2), ..Settings::default() };
+    let settings = Settings { levels: upgrade(NEWER_LEVEL), ..Settings::default() };
     node.server = Server::recover(NodeId(1), [GROUP], &settings, &node.engine).unwrap();
     node.inbox.clear();
     replicas.until("it serves", |all| all.serves(1));
 }
 
 /// The levels of a program that reads levels up to `program`. In these tests, the command `Retain`
-/// needs level 2.
+/// needs a level that does not exist yet.
 fn upgrade(program: u32) -> Levels {
-    Levels { program, retain: 2, ..Levels::default() }
+    Levels { program, retain: NEWER_LEVEL, ..Levels::default() }
 }

@@ -55,10 +55,6 @@ impl Network for InProcess {
         }
     }
 
-    fn accepts_terms(&self, _: NodeId) -> bool {
-        true
-    }
-
     fn nodes(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }

@@ -27,7 +27,6 @@ mod mailbox;
 mod meters;
 mod node;
 mod reader;
-mod released;
 mod shard;
 #[cfg(test)]
 mod space_tests;

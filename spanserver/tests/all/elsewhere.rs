@@ -3,7 +3,8 @@
 
 use crate::cluster::Cluster;
 use proto::keys::Write;
-use proto::request::{Age, Body, Members, Reply, ReplyBody};
+use proto::operation::{Commit, Operation, Prepare};
+use proto::request::{Age, Members, Reply, ReplyBody};
 use proto::{Error, GroupId, Key, NodeId, TxnId};
 use spanserver::Settings;
 use std::collections::BTreeMap;
@@ -47,19 +48,28 @@ fn commit(c: &mut Cluster, coordinator: GroupId, participant: GroupId) -> Result
     let writes = write("a");
     c.ask_leader(
         participant,
-        Body::Prepare {
+        Operation::Prepare(Prepare {
             txn,
             age,
             holds_locks: false,
             coordinator,
-            writes: writes.clone(),
+            writes: writes.clone().into(),
             handover: None,
-        },
+        }),
     );
     let participants = vec![participant];
     let id = c.ask_leader(
         coordinator,
-        Body::Commit { txn, age, holds_locks: false, writes, participants, before: None },
+        Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks: false,
+            writes: writes.into(),
+            participants,
+            before: None,
+            is_stamped: false,
+            yields: false,
+        }),
     );
     for _ in 0..100 {
         c.pass(50);
@@ -109,14 +119,14 @@ fn without_knowing_where_it_does_not_end() {
     }
     let txn = TxnId { client: 9, seq: 1 };
     let age = Age { start: c.now().latest(), first: txn };
-    let body = Body::Prepare {
+    let body = Operation::Prepare(Prepare {
         txn,
         age,
         holds_locks: false,
         coordinator: HERE,
-        writes: write("a"),
+        writes: write("a").into(),
         handover: None,
-    };
+    });
     c.ask_leader(THERE, body);
     c.pass(3_000);
     let there = c.leader(THERE).expect("the group has a leader");
@@ -159,8 +169,8 @@ fn configuration(c: &Cluster, node: NodeId) -> &paxos::Configuration {
     group.replica().configuration().1
 }
 
-fn members(voters: [u32; 3]) -> Body {
-    Body::Members(Members { voters: voters.map(NodeId).into(), ..Members::default() })
+fn members(voters: [u32; 3]) -> Operation {
+    Operation::Members(Members { voters: voters.map(NodeId).into(), ..Members::default() })
 }
 
 /// Changes the voters of `HERE`, and waits until its leader reports them.
@@ -238,6 +248,6 @@ fn who_was_removed_is_told_by_those_it_knew_as_learners() {
 #[test]
 fn whoever_asks_the_wrong_server_is_told() {
     let mut c = apart();
-    let id = c.ask(NodeId(5), HERE, Body::Status);
+    let id = c.ask(NodeId(5), HERE, Operation::Status);
     assert_eq!(c.answers[&id], Err(Error::StaleRoute { descriptor: None }));
 }

@@ -3,9 +3,9 @@
 
 use crate::cluster::{Cluster, GROUPS};
 use proto::command::Retention;
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{Ballot, GroupId, NodeId};
-use spanserver::{Beat, BeatTaken, Event, Message};
+use spanserver::{Beat, BeatTaken, Input, Message};
 use std::collections::BTreeSet;
 use truetime::Timestamp;
 
@@ -101,9 +101,11 @@ fn a_beat_speaks_for_no_group_whose_vote_was_given_away_in_the_same_step() {
     let now = c.now();
     let server = c.servers.get_mut(&follower).expect("the server runs");
     let events = [(third, prepare), (leader, beat)];
-    let first = server.step(now, events.map(|(from, message)| Event::Message { from, message }));
+    let first = server
+        .advance(now, events.map(|(from, message)| Input::Envelope(from, message.into())))
+        .output;
     let batch = first.persist.map(|persist| persist.batch).expect("the promise is written");
-    let second = server.step(now, [Event::Persisted { batch }]);
+    let second = server.advance(now, [Input::Persisted { batch }]).output;
     let said: Vec<Message> = first.send.into_iter().chain(second.send).map(|(_, m)| m).collect();
     let promised = |m: &Message| {
         let promise = |m: &paxos::Message| matches!(m, paxos::Message::Promise { .. });
@@ -124,7 +126,7 @@ fn a_shorter_retention_period_does_not_wait_for_a_step_of_the_longer_one() {
     c.pass(100);
     let written = c.committed(write);
     let retention = Retention { version: 1, period_ms: 1_000, ..Retention::default() };
-    c.ask_leader(group, Body::Retain(retention));
+    c.ask_leader(group, Operation::Retain(retention));
     c.pass(3_000);
     for server in c.servers.values() {
         assert!(server.horizons().of_disk() > Some(written), "{:?}", server.horizons());

@@ -1,5 +1,5 @@
-//! Reads pages of several ranges from the runtime and a real disk, with terms and without (R7, R8,
-//! X15). Both ways must return the rows of a map that has the same writes.
+//! Reads pages of several ranges from the runtime and a real disk (R7, R8). They must have the rows
+//! of a map that has the same writes.
 
 use parking_lot::Mutex;
 use proto::filter::{Filter, Test};
@@ -21,22 +21,16 @@ use txn::client::{Client, ClientConfig, HashPlacement, ReadWrite, TimestampBound
 
 type Model = BTreeMap<Key, Value>;
 
-/// A transport that can pretend that its servers are too old for terms.
+/// A network that notes its calls.
 struct Wire {
     inner: InProcess,
-    accepts_terms: bool,
     /// The operations that were sent. On a busy machine the client also sends one again, or asks for
     /// the server's status meanwhile (X31). Neither is listed.
     sent: Mutex<Vec<Operation>>,
 }
 
 impl Network for Wire {
-    fn accepts_terms(&self, _: NodeId) -> bool {
-        self.accepts_terms
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
-        assert!(self.accepts_terms || !call.operation.has_terms(), "{call:?}");
         let mut sent = self.sent.lock();
         if call.operation != Operation::Status && sent.last() != Some(&call.operation) {
             sent.push(call.operation.clone());
@@ -55,7 +49,7 @@ impl Network for Wire {
 }
 
 /// Starts a server, and a client that distributes keys across `groups` groups.
-fn start(folder: &tempfile::TempDir, groups: u32, accepts_terms: bool) -> (Arc<Wire>, Client) {
+fn start(folder: &tempfile::TempDir, groups: u32) -> (Arc<Wire>, Client) {
     let clock = TrueTime::new(Local::default());
     let engine = Rocks::open(folder.path()).unwrap();
     spanserver::found(&engine, (1..=groups).map(GroupId), &[NodeId(1)]).unwrap();
@@ -69,11 +63,11 @@ fn start(folder: &tempfile::TempDir, groups: u32, accepts_terms: bool) -> (Arc<W
         readers: 1,
     };
     let inner = InProcess::new(&[Arc::new(Node::start(config).unwrap())]);
-    let wire = Arc::new(Wire { inner, accepts_terms, sent: Mutex::default() });
+    let wire = Arc::new(Wire { inner, sent: Mutex::default() });
     let placement = HashPlacement { groups, root_prefix: Key::new(), directory: |key| Some(key) };
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let clock = Arc::new(TokioClock::new(clock));
-    (wire.clone(), Client::over(wire, clock, Arc::new(placement), config))
+    (wire.clone(), Client::new(wire, clock, Arc::new(placement), config))
 }
 
 fn key(n: usize) -> Key {
@@ -133,12 +127,11 @@ fn any_read(rng: &mut SeededRng) -> RangeRead {
 
 #[tokio::test]
 async fn pages_have_the_stored_rows_and_the_own_writes() {
-    for (seed, groups, accepts_terms) in [(1, 1, true), (2, 3, true), (3, 1, false), (4, 3, false)]
-    {
+    for (seed, groups) in [(1, 1), (2, 3)] {
         println!("seed {seed}");
         let rng = &mut SeededRng::seed_from_u64(seed);
         let folder = tempfile::tempdir().unwrap();
-        let (_, client) = start(&folder, groups, accepts_terms);
+        let (_, client) = start(&folder, groups);
         let mut model: Model = (0..40).step_by(2).map(|n| (key(n), "stored".into())).collect();
         store(&client, &model).await;
         for round in 0..15 {
@@ -170,17 +163,17 @@ async fn pages_have_the_stored_rows_and_the_own_writes() {
 }
 
 #[tokio::test]
-async fn a_filter_leaves_rows_out_unless_the_server_is_too_old() {
-    for (seed, groups, accepts_terms) in [(1, 1, true), (2, 3, true), (3, 3, false)] {
+async fn a_filter_leaves_rows_out() {
+    for (seed, groups) in [(1, 1), (2, 3)] {
         println!("seed {seed}");
         let rng = &mut SeededRng::seed_from_u64(seed);
         let folder = tempfile::tempdir().unwrap();
-        let (_, client) = start(&folder, groups, accepts_terms);
+        let (_, client) = start(&folder, groups);
         // Column 1 is a DATE from 0 to 9.
         let row = |n: usize| Value::from(vec![1, 1, 7, n as u8 % 10, 0, 0, 0]);
         let mut model: Model = (0..40).map(|n| (key(n), row(n))).collect();
         store(&client, &model).await;
-        model.retain(|_, row| !accepts_terms || (3..=5).contains(&row[3]));
+        model.retain(|_, row| (3..=5).contains(&row[3]));
         for _ in 0..15 {
             let filter = Filter::new([(1, Test::Between(3, 5))]);
             let read = RangeRead { filter, ..any_read(rng) };
@@ -193,7 +186,7 @@ async fn a_filter_leaves_rows_out_unless_the_server_is_too_old() {
 #[tokio::test]
 async fn a_page_is_one_request_of_bounded_size() {
     let folder = tempfile::tempdir().unwrap();
-    let (wire, client) = start(&folder, 1, true);
+    let (wire, client) = start(&folder, 1);
     let count = 2 * RANGES_MAX + 1;
     let mut model: Model = (0..2 * count).map(|n| (key(n), Value::new())).collect();
     let large = Value::from(vec![7; PAGE_BYTES_MAX / 2]);
@@ -213,7 +206,7 @@ async fn a_page_is_one_request_of_bounded_size() {
         let sent = wire.sent.lock();
         assert_eq!(sent.len(), 3);
         let is_plain = ranges.len() == 1 && !is_backward;
-        assert_eq!(!sent[0].has_terms(), is_plain);
+        assert_eq!(sent[0].terms().is_empty(), is_plain);
     }
 }
 
@@ -221,7 +214,7 @@ async fn a_page_is_one_request_of_bounded_size() {
 #[tokio::test]
 async fn a_writer_passes_behind_a_locked_page() {
     let folder = tempfile::tempdir().unwrap();
-    let (_, client) = start(&folder, 1, true);
+    let (_, client) = start(&folder, 1);
     store(&client, &[10, 20, 30].map(|n| (key(n), Value::new())).into()).await;
     for (is_backward, first, behind) in [(false, 10, 11), (true, 30, 29)] {
         let reader = client.begin().unwrap();

@@ -3,7 +3,7 @@
 
 use crate::cluster::{Cluster, GROUPS};
 use proto::{Ballot, Error, GroupId};
-use spanserver::{Event, Message};
+use spanserver::{Input, Message};
 use std::collections::BTreeMap;
 
 /// The time limit for retired servers to elect leaders after a restart. It is longer than an
@@ -33,7 +33,7 @@ fn ballots(c: &Cluster) -> BTreeMap<GroupId, Ballot> {
 /// Retires all servers, and waits until they have finished.
 fn retire(c: &mut Cluster) {
     for node in c.nodes() {
-        c.step(node, vec![Event::Retire]);
+        c.step(node, vec![Input::Retire]);
     }
     c.pass(5);
     assert!(c.servers.values().all(|server| server.has_retired()));
@@ -88,8 +88,8 @@ fn a_promise_to_a_follower_is_waited_for() {
     let (follower, leader) = c.follower_and_leader(group);
     let at = c.now().latest();
     let question = Message::AskMinNext { group, at };
-    c.step(leader, vec![Event::Message { from: follower, message: question }]);
-    c.step(leader, vec![Event::Retire]);
+    c.step(leader, vec![Input::Envelope(follower, question.into())]);
+    c.step(leader, vec![Input::Retire]);
     assert_eq!(c.leader(group), Some(leader), "L5: {at} has not passed");
     let refused = c.write(group, "a", "1");
     assert_eq!(c.answers[&refused], Err(Error::NotLeader { hint: None }));
@@ -105,7 +105,7 @@ fn a_vote_that_another_server_holds_stays_bound() {
     c.pass(1_500);
     let group = GroupId(1);
     let (follower, leader) = c.follower_and_leader(group);
-    c.step(follower, vec![Event::Retire]);
+    c.step(follower, vec![Input::Retire]);
     c.pass(5);
     assert!(c.servers[&follower].has_retired());
     c.start(follower);

@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use proto::{Ballot, GroupId, Key, NodeId, Seat};
 use spanserver::storage::Engine;
-use spanserver::{Event, Message, Settings};
+use spanserver::{Input, Message, Settings};
 use truetime::Timestamp;
 
 const G: GroupId = GroupId(3);
@@ -41,7 +41,7 @@ fn a_leader_loses_its_group_in_the_step_in_which_a_part_is_due() {
     let promised = Ballot { round: ballot.round + 1, node: follower };
     let message = paxos::Message::Reject { ballot, promised };
     let message = Message::Paxos { group: G, seat: Seat::FOUNDER, message };
-    c.step(leader, vec![Event::Message { from: follower, message }]);
+    c.step(leader, vec![Input::Envelope(follower, message.into())]);
     assert_eq!(replica(&c, leader).leading(), None);
     assert!(c.pins[&leader].is_empty());
 

@@ -3,12 +3,13 @@
 
 use crate::cluster::Cluster;
 use proto::keys::Write;
+use proto::operation::{Operation, Prepare};
 use proto::peer::{PeerBody, PeerMessage};
-use proto::request::{Age, Body, Outcome, ReplyBody};
+use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::Stamps;
 use proto::{Error, GroupId, Key, NodeId, TxnId};
 use spanserver::storage::Engine;
-use spanserver::{Event, Message, Settings};
+use spanserver::{Input, Message, Settings};
 use truetime::Timestamp;
 
 const G: GroupId = GroupId(1);
@@ -16,17 +17,18 @@ const G: GroupId = GroupId(1);
 const AWAY: GroupId = GroupId(99);
 const TXN: TxnId = TxnId { client: 9, seq: 1 };
 
-fn prepare(c: &Cluster) -> Body {
+fn prepare(c: &Cluster) -> Operation {
     let write = Write { key: Key::from_static(b"k"), value: Some(vec![b'.'; 8].into()) };
-    let body = Body::Prepare {
+    let stamps = vec![Stamps { write: 0, places: vec![0] }];
+    let writes = proto::operation::Writes { stamps, ..vec![write].into() };
+    Operation::Prepare(Prepare {
         txn: TXN,
         age: Age { start: c.now().latest(), first: TXN },
         holds_locks: false,
         coordinator: AWAY,
-        writes: vec![write],
+        writes,
         handover: None,
-    };
-    body.with_stamps(vec![Stamps { write: 0, places: vec![0] }])
+    })
 }
 
 /// The number of stamped transactions that are prepared at a server.
@@ -46,7 +48,6 @@ fn every_replica_stores_the_commit_timestamp() {
     };
     assert!(why.contains("needs level 3"), "{why}");
 
-    c.servers.values_mut().for_each(|server| server.may_write(3));
     let (follower, _) = c.follower_and_leader(G);
     c.cut_off.insert(follower);
     let prepared = c.ask_leader(G, prepare(&c));
@@ -74,7 +75,7 @@ fn every_replica_stores_the_commit_timestamp() {
     let leader = c.leader(G).expect("the group has a leader");
     let body = PeerBody::Decided(Outcome::Committed(at));
     let message = Message::Txn(PeerMessage { from: AWAY, to: G, txn: TXN, body });
-    c.step(leader, vec![Event::Message { from: leader, message }]);
+    c.step(leader, vec![Input::Envelope(leader, message.into())]);
     c.pass(1_000);
     for node in c.nodes() {
         let stored = c.engines[&node].get(G, &Key::from_static(b"k"), Timestamp::MAX);

@@ -45,7 +45,7 @@ fn with_servers<T>(voters: &[NodeId], work: impl AsyncFnOnce(&[Arc<Node>], &Clie
         HashPlacement { groups: 1, root_prefix: Key::new(), directory: |key| Some(key) };
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let client =
-        Client::over(network, Arc::new(TokioClock::new(clock)), Arc::new(placement), config);
+        Client::new(network, Arc::new(TokioClock::new(clock)), Arc::new(placement), config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     runtime.block_on(work(&nodes, &client))
 }

@@ -40,11 +40,6 @@ pub trait Host: Send + Sync {
     /// Whether reads take locks.
     fn is_locking(&self) -> bool;
 
-    /// Whether the servers are below level 7, and so refuse a transaction with many locks.
-    fn limits_locks(&self) -> bool {
-        false
-    }
-
     /// The groups that hold a range.
     fn groups(&self, range: &KeyRange) -> Vec<GroupId>;
 

@@ -1,5 +1,4 @@
 //! The list of keepers changes through a joint list: old, then old and new, then new (T12, T15).
-//! Below [`RANGE_LEVEL`], it changes by one keeper at a time.
 //!
 //! ```text
 //!   a quorum names list n for 4.1 s ──▶ the root group commits n+1 ──▶ commit wait ──▶ probes spread it
@@ -11,7 +10,7 @@
 
 use super::bounds::saturated;
 use super::quorum::Quorums;
-use super::{Flaw, NUMBER_MAX, Peer, RANGE_LEVEL, SILENCE_NS, ServerTime};
+use super::{Flaw, NUMBER_MAX, Peer, SILENCE_NS, ServerTime};
 use crate::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,15 +101,14 @@ impl ServerTime {
     }
 
     /// The list that is one step nearer to the root group's voters and their addresses, if such a
-    /// step can begin now. `level` is that of the universe.
-    pub fn next_list(&self, voters: &BTreeSet<u32>, level: u32, local_ns: u64) -> Option<Keepers> {
+    /// step can begin now.
+    pub fn next_list(&self, voters: &BTreeSet<u32>, local_ns: u64) -> Option<Keepers> {
         let present = self.keepers();
         let runs = |node: u32| self.clock_of(node, local_ns).is_some();
-        let is_joint = level >= RANGE_LEVEL && !self.trial.has(Flaw::NoJoint);
         let mut sides = match &present.sides[..] {
             [old, new] => vec![leave_joint(old, new, voters, runs).clone()],
-            _ if is_joint => enter_joint(present.nodes(), voters, runs),
-            _ => vec![change_one(present.nodes(), voters, runs)],
+            _ if self.trial.has(Flaw::NoJoint) => vec![change_one(present.nodes(), voters, runs)],
+            _ => enter_joint(present.nodes(), voters, runs),
         };
         let member = |node: &u32| {
             Some((*node, self.servers.get(node).or(present.members.get(node))?.clone()))

@@ -40,10 +40,6 @@ use std::time::Duration;
 
 /// The name in `--clock`.
 pub const PROVIDER: &str = "cluster";
-/// The level of the programs that know this clock.
-pub const LEVEL: u32 = 7;
-/// The level of joint lists and of the wall range (T15 to T19).
-pub const RANGE_LEVEL: u32 = 8;
 /// A higher time in nanoseconds, or a higher number of a list, is refused. That is the year 2262.
 pub const NUMBER_MAX: u64 = i64::MAX as u64;
 /// After this time, no machine uses an earlier answer (T10).

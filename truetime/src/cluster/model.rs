@@ -5,7 +5,7 @@
 #[path = "../../../tests/tests/support/search.rs"]
 mod search;
 
-use super::{DRIFT_PPM, Flaw, Keepers, MS, RANGE_LEVEL, SILENCE_NS, ServerTime, Stored, Trial};
+use super::{DRIFT_PPM, Flaw, Keepers, MS, SILENCE_NS, ServerTime, Stored, Trial};
 use search::{Broken, Failure, Searched, World};
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -95,7 +95,6 @@ impl Hash for Cluster {
 
 fn server(node: u32, run: u32, disk: Stored, trial: Trial, local_ns: u64) -> ServerTime {
     let mut time = ServerTime::new(node, run, disk, trial, local_ns);
-    time.level = RANGE_LEVEL;
     time.set_servers((1..=3).map(|node| (node, String::new())).collect());
     time
 }
@@ -155,7 +154,7 @@ impl Cluster {
         let (now, reading) = (self.local_ns(index), self.readings()[index]);
         let (leader, (row, at)) = (&mut self.keepers[index], &self.row);
         leader.committed(row, *at, now);
-        let next = leader.next_list(&digits(voters), RANGE_LEVEL, now);
+        let next = leader.next_list(&digits(voters), now);
         if let (Some(next), Some(reading)) = (next.filter(|next| next.number > row.number), reading)
         {
             self.row = (next, reading.latest());

@@ -5,7 +5,7 @@ use super::list::Keepers;
 use super::quorum::Quorums;
 use super::steering::{Course, REACH_NS};
 use super::walls::Distance;
-use super::{CLIENT_LIFE_NS, Flaw, LEVEL, LIFE_NS, MS, NUMBER_MAX, RATES_PPM, Trial, WIDENING_PPM};
+use super::{CLIENT_LIFE_NS, Flaw, LIFE_NS, MS, NUMBER_MAX, RATES_PPM, Trial, WIDENING_PPM};
 use crate::{ClockError, Interval, Status, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +52,7 @@ pub struct Report {
     oscillator_ns: u64,
     /// Readings of the oscillator can be compared only within one run.
     run: u32,
-    /// Its `--clock cluster:after`, from [`RANGE_LEVEL`](super::RANGE_LEVEL) on (T17).
+    /// Its `--clock cluster:after` (T17).
     #[serde(default)]
     pub(super) after_ns: u64,
     /// Whether it is silent for a jump to the wall range (T18).
@@ -109,8 +109,6 @@ pub struct Overview {
 pub struct ServerTime {
     pub(super) node: u32,
     pub(super) run: u32,
-    /// The level of the server's folder.
-    pub level: u32,
     after_ns: u64,
     pub(super) distance: Distance,
     /// The state to store.
@@ -147,7 +145,6 @@ impl ServerTime {
         let mut time = ServerTime {
             node,
             run,
-            level: LEVEL,
             after_ns: 0,
             distance: Distance::default(),
             wanted: stored.clone(),
@@ -189,11 +186,9 @@ impl ServerTime {
         }
     }
 
-    /// Takes `--clock cluster:after`. Set the [`level`](Self::level) first.
-    pub fn start_after(&mut self, at: Timestamp, local_ns: u64) {
-        if !self.has_ranges() {
-            self.start_above(at, local_ns);
-        } else if at > Timestamp::MIN {
+    /// Takes `--clock cluster:after`.
+    pub fn start_after(&mut self, at: Timestamp) {
+        if at > Timestamp::MIN {
             self.after_ns = at.micros().saturating_mul(1_000).saturating_add(MS);
         }
     }

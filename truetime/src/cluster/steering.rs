@@ -254,12 +254,10 @@ mod tests {
         let start = |stored| ServerTime::new(1, 1, stored, Trial::default(), 0);
         let keepers = Keepers { members: [(1, String::new())].into(), ..keepers };
         let mut all = [start(Stored { ceiling_ns: WALL_NS, keepers, expires_from_ns: None })];
-        all[0].level = crate::cluster::RANGE_LEVEL;
         all[0].set_servers([(1, String::new())].into());
         run(&mut all, 48 * HOUR_MS..48 * HOUR_MS + 10_000);
         // The wall clock is right again.
         all = [start(all[0].wanted.clone())];
-        all[0].level = crate::cluster::RANGE_LEVEL;
         all[0].set_servers([(1, String::new())].into());
         run(&mut all, 0..10_000);
         assert!(

@@ -4,7 +4,7 @@
 
 use super::bounds::saturated;
 use super::quorum::Quorums;
-use super::{Flaw, MS, Peer, RANGE_LEVEL, ServerTime};
+use super::{Flaw, MS, Peer, ServerTime};
 use crate::Timestamp;
 use std::ops::RangeInclusive;
 
@@ -18,9 +18,6 @@ const PATIENCE_NS: u64 = 30 * SECOND_NS;
 const ALONE_NS: u64 = 10 * SECOND_NS;
 /// A cold start goes at most this far without a confirmation.
 const LEAP_MAX_NS: i128 = 300 * DAY_NS;
-/// Below [`RANGE_LEVEL`], nothing expires while the time is farther ahead (T14).
-const AHEAD_MAX_NS: i128 = 60 * SECOND_NS as i128;
-
 /// What a server remembers about the distance between the time and the wall range.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Distance {
@@ -42,10 +39,6 @@ pub(super) enum Jump {
 }
 
 impl ServerTime {
-    pub(super) fn has_ranges(&self) -> bool {
-        self.level >= RANGE_LEVEL
-    }
-
     /// The servers whose wall clocks count, with their quorums. The only keeper of a first list
     /// asks all servers that answer.
     fn witnesses(&self, local_ns: u64) -> (Vec<(u32, &Peer)>, Quorums) {
@@ -56,7 +49,7 @@ impl ServerTime {
         );
         let is_alone = self.trial.has(Flaw::OwnWall);
         heard.retain(|(node, _)| !is_alone || *node == self.node);
-        let quorums = if is_first || is_alone || !self.has_ranges() {
+        let quorums = if is_first || is_alone {
             Quorums::of(vec![heard.iter().map(|(node, _)| *node).collect()])
         } else {
             self.keepers().quorums()
@@ -65,12 +58,11 @@ impl ServerTime {
     }
 
     /// From the time that a quorum of the wall clocks has passed, to the time that a quorum has
-    /// not (T17). Below [`RANGE_LEVEL`], both ends are their lower median.
+    /// not (T17).
     pub(super) fn wall_range(&self, local_ns: u64) -> Option<[i128; 2]> {
         let (heard, quorums) = self.witnesses(local_ns);
         let walls = heard.iter().map(|(node, peer)| (*node, [peer.wall_ns(local_ns); 2]));
-        let [low, high] = quorums.span(&Vec::from_iter(walls))?;
-        Some([low, if self.has_ranges() { high } else { low }])
+        quorums.span(&Vec::from_iter(walls))
     }
 
     /// How far a time is ahead of the wall range. It is negative below the range, and 0 within it.
@@ -95,8 +87,8 @@ impl ServerTime {
     /// The stored time and that of the wall clocks, if a cold start waits because they are too far
     /// apart (T18).
     pub fn doubted_start(&self, local_ns: u64) -> Option<[Timestamp; 2]> {
-        let is_limited = self.has_ranges() && !self.trial.has(Flaw::AnyYear);
-        if !is_limited || self.course.is_some() || self.some_keeper_runs(local_ns) {
+        if self.trial.has(Flaw::AnyYear) || self.course.is_some() || self.some_keeper_runs(local_ns)
+        {
             return None;
         }
         let (least_ns, wall) = self.starting_times(local_ns)?;
@@ -107,7 +99,7 @@ impl ServerTime {
 
     /// The lower end of the wall range, if this keeper may jump there from `time`.
     fn target(&self, time: i128, local_ns: u64) -> Option<i128> {
-        let may_jump = self.has_ranges() && self.keepers().members.contains_key(&self.node);
+        let may_jump = self.keepers().members.contains_key(&self.node);
         let [low, _] = self.wall_range(local_ns).filter(|_| may_jump)?;
         LAGS.contains(&(low - time)).then_some(low)
     }
@@ -151,7 +143,7 @@ impl ServerTime {
     pub(super) fn note_time(&mut self, time: i128) {
         let time_ns = saturated(time);
         let last_ns = std::mem::replace(&mut self.distance.last_ns, time_ns);
-        if last_ns > 0 && time - i128::from(last_ns) > DAY_NS && self.has_ranges() {
+        if last_ns > 0 && time - i128::from(last_ns) > DAY_NS {
             self.wanted.expires_from_ns = Some(time_ns.saturating_add(HOUR_NS));
         }
         self.wanted.expires_from_ns.take_if(|from_ns| *from_ns <= time_ns);
@@ -172,8 +164,8 @@ impl ServerTime {
         let limit = || {
             let now = self.bounds(local_ns).lasting(local_ns, 0).ok()?.earliest();
             let lead = i128::from(now.micros()) * 1_000 - self.wall_range(local_ns)?[0];
-            if !self.has_ranges() || self.trial.has(Flaw::TimeExpires) {
-                return (lead <= AHEAD_MAX_NS || self.has_ranges()).then_some(now);
+            if self.trial.has(Flaw::TimeExpires) {
+                return Some(now);
             }
             (!self.delays_expiry()).then(|| now.minus_micros(saturated(lead).div_ceil(1_000)))
         };

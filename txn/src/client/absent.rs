@@ -15,11 +15,9 @@ use super::ReadWrite;
 use super::buffer::Buffered;
 use crate::plants;
 use proto::keys::Value;
-use proto::operation::TERMS_LEVEL;
 use proto::plant::has_fault;
 use proto::request::LockMode;
-use proto::{Error, GroupId, Key};
-use std::collections::BTreeSet;
+use proto::{Error, Key};
 
 impl ReadWrite {
     /// Lets [`read_new`](Self::read_new) assume that keys have no rows. Call it only if no result
@@ -76,14 +74,7 @@ impl ReadWrite {
     /// written are exempt, and their buffered values are returned. Returns `None` if the attempt
     /// cannot make the assumption; the caller must then read the keys.
     fn assume_absent(&self, keys: &[Key]) -> Option<Vec<Option<Value>>> {
-        let inner = &self.shared.inner;
         if keys.is_empty() || !self.shared.state.lock().assumes || self.private().is_some() {
-            return None;
-        }
-        let groups: BTreeSet<GroupId> =
-            keys.iter().map(|key| inner.placement.group_of(key)).collect();
-        // An older server could not cancel a commit that waits for these keys (X24).
-        if groups.iter().any(|group| inner.router.level_of_leader(*group) < TERMS_LEVEL) {
             return None;
         }
         let mut state = self.open_state().ok()?;

@@ -10,8 +10,6 @@ use truetime::Timestamp;
 pub trait SchemaHook: Send + Sync {
     /// Limits the commit timestamp anew (S1). `is_large` tells that an abort would lose much work.
     fn bind<'a>(&'a self, txn: &'a ReadWrite, is_large: bool) -> BoxFuture<'a, Result<(), Error>>;
-    /// Raises the universe to the level of staging.
-    fn allow_staging(&self) -> BoxFuture<'_, Result<(), Error>>;
 }
 
 /// A lease that the commits of a session rely on (G26).

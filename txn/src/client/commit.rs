@@ -22,10 +22,10 @@ use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use crate::{TOO_LATE, plants};
 use futures::future::{AbortHandle, BoxFuture};
-use proto::operation::{Commit, CommitReply, Operation, Prepare, unsupported};
+use proto::operation::{Commit, CommitReply, Operation, Prepare};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
-use proto::{Error, GroupId, TxnId, absent, stamp};
+use proto::{Error, GroupId, TxnId, stamp};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -329,7 +329,7 @@ impl ReadWrite {
     }
 
     /// Like [`outcome`](Self::outcome), but aborts a commit that still waits for locks or for
-    /// participants (X24). An older server lets such a commit continue.
+    /// participants (X24).
     ///
     /// # Errors
     /// The same as for `outcome`.
@@ -500,7 +500,7 @@ impl Attempt {
         let limits = limits.to_send(part.bytes());
         let (txn, age, coordinator) = (self.txn, self.age, self.coordinator.group);
         let (holds_locks, writes) = (part.locked.is_some(), part.to_writes());
-        let (has_absent, handover) = (!writes.absent.is_empty(), part.handover.clone());
+        let handover = part.handover.clone();
         let prepare = Prepare { txn, age, holds_locks, coordinator, writes, handover };
         let mut operation = Operation::Prepare(prepare);
         // Resend a refused request. A participant reports its refusal to the coordinator only once
@@ -510,16 +510,13 @@ impl Attempt {
         loop {
             let answer =
                 inner.router.call_within(group, operation.clone(), part.locked, limits).await;
-            let has_answered = matches!(answer, Ok(Some(_)) | Err(Error::Aborted { .. }));
+            let has_answered = matches!(answer, Ok(_) | Err(Error::Aborted { .. }));
             part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
             match answer {
                 Err(error @ Error::FailedPrecondition(_))
                     if operation.writes().is_some_and(|writes| !writes.rows.is_empty()) =>
                 {
-                    // The disks are nearly full (Y19), or the leader is too old for the condition.
-                    if !has_absent || inner.router.level_of_leader(group) >= absent::LEVEL {
-                        let _ = self.refusal.set(error);
-                    }
+                    let _ = self.refusal.set(error); // the disks are nearly full (Y19)
                     operation = Operation::Veto { txn, age, coordinator };
                     continue;
                 }
@@ -549,8 +546,7 @@ impl Attempt {
         });
         let limits = limits.until(known_until);
         let reply = inner.router.call_within(group, commit, part.locked, limits).await?;
-        CommitReply::of(reply.ok_or_else(unsupported)?.body, self.yields)
-            .map_err(|of| unexpected(&of))
+        CommitReply::of(reply.body, self.yields).map_err(|of| unexpected(&of))
     }
 }
 
@@ -568,7 +564,7 @@ async fn resolve(
     for _ in 0..RESOLVE_ATTEMPTS {
         let resolve = Operation::Resolve { txn, cancels };
         let answer = inner.router.call_within(group, resolve, None, limits).await;
-        match answer.and_then(|reply| reply.ok_or_else(unsupported)) {
+        match answer {
             Ok(reply) => match reply.body {
                 ReplyBody::Outcome(Outcome::Committed(timestamp)) => {
                     return Ok(Receipt::plain(timestamp, group));

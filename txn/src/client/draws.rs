@@ -2,7 +2,7 @@
 
 use super::read_only::unexpected;
 use super::{Client, ReadWrite, Retryable};
-use proto::locking::{self, Aim};
+use proto::locking::Aim;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, Key, codec};
 use std::time::Duration;
@@ -77,7 +77,7 @@ impl Client {
 }
 
 enum Answer {
-    /// The first value, and whether the leader knows blocks.
+    /// The first value, and whether the leader keeps spare values.
     Locked(u64, bool),
     Taken(u64, Timestamp),
     Missing,
@@ -107,8 +107,7 @@ impl ReadWrite {
         let Some(Some((at, value))) = values.first() else { return Ok(Answer::Missing) };
         let Ok(first) = codec::decode(value) else { return Ok(Answer::Missing) };
         if values.len() == 1 {
-            let knows_blocks = inner.router.level_of_leader(group) >= locking::LEVEL;
-            return Ok(Answer::Locked(first, knows_blocks && aim != Aim::Rows));
+            return Ok(Answer::Locked(first, aim != Aim::Rows));
         }
         // The leader has ended the attempt.
         let state = &mut *self.shared.state.lock();

@@ -28,30 +28,27 @@ impl ReadWrite {
     /// Returns `Aborted` if a group has released the locks, and `DeadlineExceeded` if the
     /// transaction's deadline has passed.
     pub async fn keep_alive(&self) -> Result<(), Error> {
-        self.keep_alive_within(self.shared.limits, false).await.map(drop)
+        self.keep_alive_within(self.shared.limits, false).await
     }
 
     /// Like [`keep_alive`](Self::keep_alive), but until the next request, any transaction that needs
-    /// one of the locks aborts this one (X25). Returns `false` if a server is too old for that. It
-    /// then gets no message.
+    /// one of the locks aborts this one (X25).
     ///
     /// # Errors
     /// The same as for `keep_alive`.
     #[doc(hidden)]
-    pub async fn mark_idle(&self) -> Result<bool, Error> {
+    pub async fn mark_idle(&self) -> Result<(), Error> {
         self.keep_alive_within(self.shared.limits, true).await
     }
 
-    /// Returns whether all groups have got the message.
-    async fn keep_alive_within(&self, limits: Limits, is_idle: bool) -> Result<bool, Error> {
+    async fn keep_alive_within(&self, limits: Limits, is_idle: bool) -> Result<(), Error> {
         let locked: Vec<_> = self.open_state()?.locked.iter().map(|(g, b)| (*g, *b)).collect();
         let router = &self.shared.inner.router;
         let txn = self.shared.txn;
         let answers = try_join_all(locked.into_iter().map(|(group, ballot)| {
             router.call_within(group, Operation::KeepAlive { txn, is_idle }, Some(ballot), limits)
         }));
-        let answers = answers.await.inspect_err(|_| self.forget_rows())?;
-        Ok(answers.iter().all(Option::is_some))
+        answers.await.map(drop).inspect_err(|_| self.forget_rows())
     }
 
     /// Makes the next reads ask the groups, which may no longer have the locks.

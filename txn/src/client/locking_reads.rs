@@ -12,7 +12,7 @@ use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
 use proto::keys::Value;
 use proto::locking::Aim;
-use proto::operation::{Operation, Read, Selection, unsupported};
+use proto::operation::{Operation, Read, Selection};
 use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key};
@@ -205,18 +205,17 @@ impl ReadWrite {
         mode: LockMode,
         read_set: ReadSet,
     ) -> Result<ReplyBody, Error> {
-        let body = self.call(group, mode, read_set.into(), self.shared.limits).await?;
-        body.ok_or_else(unsupported)
+        self.call(group, mode, read_set.into(), self.shared.limits).await
     }
 
-    /// Sends a locking read. Returns `None` if the server is too old for a required term.
+    /// Sends a locking read.
     pub(super) async fn call(
         &self,
         group: GroupId,
         mode: LockMode,
         what: Selection,
         limits: Limits,
-    ) -> Result<Option<ReplyBody>, Error> {
+    ) -> Result<ReplyBody, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
         if self.need(mode).is_asked_for() && self.aim.0 == Aim::Rows {
             what.first_key().into_iter().for_each(|key| self.shared.state.lock().note_asked(key));
@@ -234,7 +233,7 @@ impl ReadWrite {
                 // Another part of the statement has freed locks meanwhile.
                 Ok(_) | Err(Error::FailedPrecondition(_))
                     if may_be_freed && self.open_state()?.numbers.is_freed(detail.number) => {}
-                Ok(Some(ReplyBody::SafeTime(_))) => return Err(self.outdated()), // G45
+                Ok(ReplyBody::SafeTime(_)) => return Err(self.outdated()), // G45
                 answer => return answer,
             }
         }
@@ -246,7 +245,7 @@ impl ReadWrite {
         group: GroupId,
         operation: impl FnOnce(bool) -> Operation,
         limits: Limits,
-    ) -> Result<Option<ReplyBody>, Error> {
+    ) -> Result<ReplyBody, Error> {
         let (held, operation) = {
             let mut state = self.open_state()?;
             state.asked.insert(group);
@@ -275,7 +274,7 @@ impl ReadWrite {
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
         let answer = answer
             .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
-        let Some(reply) = answer? else { return Ok(None) };
+        let reply = answer?;
         if let ReplyBody::Read { ahead, .. } | ReplyBody::SafeTime(ahead) = &reply.body {
             state.seen = state.seen.max(*ahead);
         }
@@ -284,6 +283,6 @@ impl ReadWrite {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
             return Err(state.note_abort(Error::aborted(format!("{group} changed its leader"))));
         }
-        Ok(Some(reply.body))
+        Ok(reply.body)
     }
 }

@@ -51,7 +51,9 @@ impl ReadWrite {
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
             let is_optimistic = self.reads_optimistically();
-            let page = Locking { txn: self, mode }.plain(group, &part, max_rows).await?;
+            let page = Locking { txn: self, mode }
+                .stored(group, ReadSet::Range { range: part.clone(), max_rows }.into())
+                .await?;
             let end = page.resume.clone().unwrap_or_else(|| part.end.clone());
             let covered = KeyRange { start: part.start.clone(), end };
             if let View::Unchanged(snapshot) = self.view(mode)? {
@@ -223,9 +225,9 @@ struct Locking<'t> {
 }
 
 impl Source for Locking<'_> {
-    async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
+    async fn stored(&self, group: GroupId, what: Selection) -> Result<Page, Error> {
         if let Some(page) = self.txn.private().and_then(|private| private.select(&what)) {
-            return self.txn.open_state().map(|_| Some(page));
+            return self.txn.open_state().map(|_| page);
         }
         if let View::Snapshot(snapshot) | View::Unchanged(snapshot) = self.txn.view(self.mode)? {
             let unlocked = match what {
@@ -234,12 +236,11 @@ impl Source for Locking<'_> {
                 }
                 plain @ Selection::Plain(_) => Some(plain),
             };
-            let Some(what) = unlocked else { return Ok(Some(Page::default())) };
+            let Some(what) = unlocked else { return Ok(Page::default()) };
             return Box::pin(snapshot.stored(group, what)).await;
         }
         match self.txn.call(group, self.mode, what, self.txn.shared.limits).await? {
-            None => Ok(None),
-            Some(ReplyBody::Read { found: Found::Page(page), .. }) => {
+            ReplyBody::Read { found: Found::Page(page), .. } => {
                 let Need { claim, is_change } = self.txn.need(self.mode);
                 if !is_change && page.rows.len() <= CACHED_PAGE_ROWS_MAX {
                     let cache = &mut self.txn.shared.state.lock().cache;
@@ -247,9 +248,9 @@ impl Source for Locking<'_> {
                         cache.put(key, claim, Some(value));
                     }
                 }
-                Ok(Some(page))
+                Ok(page)
             }
-            Some(other) => Err(unexpected(&other)),
+            other => Err(unexpected(&other)),
         }
     }
 

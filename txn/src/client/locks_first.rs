@@ -76,7 +76,7 @@ impl ReadWrite {
             let is_large = matches!(self.phase(), Phase::Staging);
             let work = async {
                 if is_large {
-                    self.stage(self.allow_staging(hook.as_deref()).await.err()).await?;
+                    self.stage().await?;
                     self.proceed(Phase::Locking)?;
                 }
                 self.phase().check_wanted()?;

@@ -1,7 +1,7 @@
 //! The client side of transactions: reads, buffered writes, two-phase commit and retries.
 //!
 //! This is plain `async` code built on three traits. It is polled by tokio in production and by the
-//! simulator's scheduler in simulations. [`Transport`] delivers a request to a node,
+//! simulator's scheduler in simulations. [`Network`] delivers a request to a node,
 //! [`ClientClock`] tells the time and sleeps, and [`Placement`] maps keys to groups.
 //!
 //! - [`Client::begin`] and [`Client::run`]: read-write transactions ([`ReadWrite`], X1–X9),
@@ -65,7 +65,6 @@ mod table_locks;
 mod token;
 mod trips;
 
-pub use crate::released::transport::Transport;
 pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
@@ -274,15 +273,14 @@ impl Inner {
 
 impl Client {
     /// Creates a client from its components.
-    #[doc(hidden)]
-    pub fn over(
+    pub fn new(
         network: Arc<dyn Network>,
         clock: Arc<dyn ClientClock>,
         placement: Arc<dyn Placement>,
         config: ClientConfig,
     ) -> Client {
         let sizes = network.sizes();
-        let router = Router::over(network, clock.clone(), placement.clone(), &config);
+        let router = Router::new(network, clock.clone(), placement.clone(), &config);
         let rng = Mutex::new(SeededRng::seed_from_u64(config.seed));
         let (seq, observer) = (AtomicU64::new(1), OnceLock::new());
         let inner = Inner { router, clock, placement, config, sizes, seq, rng, observer };

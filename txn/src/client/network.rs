@@ -3,7 +3,6 @@
 use crate::direct::DirectRead;
 use crate::sizes::Sizes;
 use futures::future::BoxFuture;
-use proto::level::NEWEST;
 use proto::operation::Call;
 use proto::request::Found;
 use proto::request::Reply;
@@ -28,8 +27,6 @@ pub trait Network: Send + Sync {
     fn try_read(&self, _node: NodeId, _read: DirectRead<'_>) -> Option<Found> {
         None
     }
-    /// Whether a call to this node may have terms (X14, X15).
-    fn accepts_terms(&self, node: NodeId) -> bool;
     /// The nodes that requests can be sent to. Never empty.
     fn nodes(&self) -> Vec<NodeId>;
     /// The node that is local to this client, if any. Requests that any replica can serve go to
@@ -46,12 +43,6 @@ pub trait Network: Send + Sync {
     /// The zone of a node, if it is known.
     fn zone(&self, _node: NodeId) -> Option<String> {
         None
-    }
-    /// The newest level that a node can read, or 0 if this is unknown because the node has not
-    /// replied to a request yet.
-    fn level(&self, node: NodeId) -> u32 {
-        let _ = node;
-        NEWEST
     }
     /// Called when all known replicas of a group have been tried without success. The transport
     /// should then refresh its locations in the background.

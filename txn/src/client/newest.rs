@@ -7,7 +7,7 @@ use super::ReadWrite;
 use super::isolation::Basis;
 use crate::plants;
 use proto::claim::{Columns, Need};
-use proto::locking::{self, Aim};
+use proto::locking::Aim;
 use proto::plant::has_fault;
 use proto::{Error, Key, Value};
 
@@ -24,9 +24,7 @@ impl Drop for NewestAllowed<'_> {
 impl ReadWrite {
     /// Call it after [`begin_statement`](Self::begin_statement).
     pub fn allow_newest(&self) -> NewestAllowed<'_> {
-        if self.shared.inner.router.all_read(locking::LEVEL) {
-            self.shared.state.lock().set_basis(Basis::Open);
-        }
+        self.shared.state.lock().set_basis(Basis::Open);
         NewestAllowed(self)
     }
 

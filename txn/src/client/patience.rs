@@ -140,11 +140,6 @@ impl ReadWrite {
         self.shared.state.lock().patience.stopwatch.get_or_insert_default().total
     }
 
-    /// Whether all leaders can serve a handle [without waiting](Self::without_waiting).
-    pub fn can_try(&self) -> bool {
-        self.shared.inner.router.can_try()
-    }
-
     /// Limits each later wait for a lock.
     pub fn limit_waits(&self, limit: Option<Duration>) {
         self.shared.state.lock().patience.limit = limit;

@@ -4,10 +4,10 @@
 
 use super::buffer::{Buffered, size};
 use super::read_write::{ReadWrite, State};
-use super::{COMMIT_BYTES_MAX, SchemaHook, part::Part, runs::Entry};
+use super::{COMMIT_BYTES_MAX, part::Part, runs::Entry};
 use crate::{plants, sizes::PORTIONS};
 use futures::stream::{FuturesOrdered, TryStreamExt};
-use proto::operation::{Intent, Operation, Stage, unsupported};
+use proto::operation::{Intent, Operation, Stage};
 use proto::{Error, GroupId, Key, KeyRange, plant::has_fault, retired, stamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,16 +51,8 @@ impl ReadWrite {
             })
     }
 
-    pub(super) async fn allow_staging(&self, hook: Option<&dyn SchemaHook>) -> Result<(), Error> {
-        if !self.shared.inner.router.can_stage() {
-            return Err(Error::FailedPrecondition("upgrade the servers first".into()));
-        }
-        let Some(hook) = hook else { return Ok(()) };
-        hook.allow_staging().await
-    }
-
-    /// Sends each full portion, and leaves the other writes in memory. After a `refusal`, all stay.
-    pub(super) async fn stage(&self, refusal: Option<Error>) -> Result<(), Error> {
+    /// Sends each full portion, and leaves the other writes in memory.
+    pub(super) async fn stage(&self) -> Result<(), Error> {
         let (now, sizes) = (self.shared.inner.clock.now()?.latest(), self.sizes());
         let discarded = self.shared.state.lock().discarded.clone();
         let merged = {
@@ -88,9 +80,9 @@ impl ReadWrite {
             let (group, key) = self.place(&key, &write, now)?;
             let (entries, bytes) = open.entry(group).or_default();
             let is_full = entries.len() >= sizes.portion_keys || *bytes >= sizes.portion_bytes;
-            if refusal.is_some() || group == GroupId::ROOT {
+            if group == GroupId::ROOT {
                 kept_bytes += size(&key, &write.value);
-                check_kept(kept_bytes, refusal.as_ref())?;
+                check_kept(kept_bytes)?;
             } else if is_full && !has_fault(plants::STAGE_AT_ONCE) {
                 sent.push_back(self.send_stage(
                     group,
@@ -149,8 +141,6 @@ impl ReadWrite {
         let stage =
             |holds_locks| Operation::Stage(Stage { txn, age, holds_locks, writes, intent, manner });
         match self.call_locking(group, stage, limits).await {
-            // An older leader takes the locks with the commit.
-            Ok(None) if !only_locks => Err(unsupported()),
             Err(Error::Moved { fragment }) => {
                 if fragment.is_none() {
                     Box::pin(self.shared.inner.look_up_layout(self.shared.limits)).await?;
@@ -162,12 +152,11 @@ impl ReadWrite {
     }
 }
 
-fn check_kept(bytes: usize, refusal: Option<&Error>) -> Result<(), Error> {
+fn check_kept(bytes: usize) -> Result<(), Error> {
     if bytes <= COMMIT_BYTES_MAX {
         return Ok(());
     }
-    let why = refusal.map_or("the root group stages nothing".into(), Error::to_string);
     Err(Error::InvalidArgument(format!(
-        "the transaction writes more than {COMMIT_BYTES_MAX} bytes, and cannot be staged: {why}"
+        "the transaction writes more than {COMMIT_BYTES_MAX} bytes, and cannot be staged: the root group stages nothing"
     )))
 }

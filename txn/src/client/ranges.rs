@@ -2,46 +2,27 @@
 //!
 //! A page comes from the group that holds the first keys. It ends at the latest where the keys of
 //! another group begin, so a read locks nothing in groups that its caller may never reach.
-//!
-//! One request with terms reads the page. If the server is too old for them, the client makes the
-//! page from plain reads (X15): one for each range, and a backward read scans its whole range.
 
 use super::Placement;
 use futures::future::try_join_all;
-use proto::operation::{Selection, unsupported};
+use proto::operation::Selection;
 use proto::page::RowRef;
-use proto::ranges::{LastRows, RANGES_MAX, RangeRead};
-use proto::request::ReadSet;
+use proto::ranges::{RANGES_MAX, RangeRead};
 use proto::{Error, GroupId, Key, KeyRange, Page, Rows};
 use std::collections::BTreeMap;
 use std::future::Future;
 
 /// A request takes no further range once the bounds of its ranges have this many bytes.
 const BOUNDS_BYTES_MAX: usize = 256 << 10;
-/// A page that is made from plain reads takes no further row once it has this many bytes.
-const PAGE_BYTES_MAX: usize = 1 << 20;
-/// The number of plain reads that are sent at a time.
-const PLAIN_READS: usize = 16;
 
 /// A snapshot or a read-write transaction.
 pub(super) trait Source: Sync {
-    /// Reads a page of stored rows. Returns `None` if the server is too old for a required term.
+    /// Reads a page of stored rows.
     fn stored(
         &self,
         group: GroupId,
         what: Selection,
-    ) -> impl Future<Output = Result<Option<Page>, Error>> + Send;
-
-    /// Reads the first stored rows of one range, without terms.
-    fn plain(
-        &self,
-        group: GroupId,
-        range: &KeyRange,
-        max_rows: u32,
-    ) -> impl Future<Output = Result<Page, Error>> + Send {
-        let what = ReadSet::Range { range: range.clone(), max_rows };
-        async move { self.stored(group, what.into()).await?.ok_or_else(unsupported) }
-    }
+    ) -> impl Future<Output = Result<Page, Error>> + Send;
 
     /// Applies the transaction's own writes to a page of stored rows.
     fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Result<Page, Error>;
@@ -103,10 +84,7 @@ impl Plan {
     pub async fn run(self, source: &impl Source, read: &RangeRead) -> Result<Page, Error> {
         let pages = self.parts.iter().map(|(group, part)| async move {
             let Some(what) = Selection::ranges(part.clone()) else { return Ok(Page::default()) };
-            let page = match source.stored(*group, what).await? {
-                Some(page) => page,
-                None => Box::pin(emulate(source, *group, part)).await?,
-            };
+            let page = source.stored(*group, what).await?;
             source.with_own_writes(*group, part, page)
         });
         let mut pages = try_join_all(pages).await?;
@@ -131,50 +109,4 @@ fn merge(read: &RangeRead, pages: &[Page], resume: Option<&Key>) -> Rows {
     let mut rows = Rows::default();
     all.into_iter().for_each(|row| rows.push(row.key, row.value, row.written));
     rows
-}
-
-/// Makes a page from plain reads (X15). They lock their whole ranges.
-async fn emulate(source: &impl Source, group: GroupId, read: &RangeRead) -> Result<Page, Error> {
-    let ranges: Vec<&KeyRange> = read.in_order().collect();
-    let mut rows = Rows::default();
-    for ranges in ranges.chunks(PLAIN_READS) {
-        let wanted = read.rows - rows.len() as u32;
-        let pages = ranges.iter().map(|range| async move {
-            if read.is_backward {
-                last_rows(source, group, range, wanted).await
-            } else {
-                source.plain(group, range, wanted).await
-            }
-        });
-        for page in try_join_all(pages).await? {
-            rows.append(page.rows);
-            if page.resume.is_some() {
-                return Ok(read.finish(Page { rows, resume: page.resume }));
-            }
-            if rows.len() >= read.rows as usize || rows.bytes() >= PAGE_BYTES_MAX {
-                let is_over = read.in_order().nth(1).is_none();
-                let resume = rows.last().filter(|_| !is_over).map(|last| read.past(last.key));
-                return Ok(read.finish(Page { rows, resume }));
-            }
-        }
-    }
-    Ok(Page { rows, resume: None })
-}
-
-/// Reads a whole range forwards, and keeps a descending page of its last rows.
-async fn last_rows(
-    source: &impl Source,
-    group: GroupId,
-    range: &KeyRange,
-    wanted: u32,
-) -> Result<Page, Error> {
-    let mut last = LastRows::new(wanted as usize, PAGE_BYTES_MAX);
-    let mut next = Some(range.start.clone());
-    while let Some(start) = next {
-        let rest = KeyRange { start, end: range.end.clone() };
-        let page = source.plain(group, &rest, u32::MAX).await?;
-        last.add(&page.rows);
-        next = page.resume;
-    }
-    Ok(last.into_page())
 }

@@ -30,7 +30,7 @@ use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
-use proto::operation::{Operation, Selection, unsupported};
+use proto::operation::{Operation, Selection};
 use proto::plant::has_fault;
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadAt, ReadSet, Reply, ReplyBody};
@@ -266,7 +266,8 @@ impl Snapshot {
         let shared = &self.shared;
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
-            let page = self.plain(group, &part, max_rows).await?;
+            let page =
+                self.stored(group, ReadSet::Range { range: part.clone(), max_rows }.into()).await?;
             let rest = (part.end != range.end).then_some(part.end);
             Ok(Page { resume: page.resume.or(rest), ..page })
         };
@@ -320,7 +321,7 @@ impl Snapshot {
     ) -> Result<Vec<Key>, Error> {
         let at = ReadAt::Exactly(self.settle().await?);
         let read_set = ReadSet::Cuts { range: range.clone(), parts };
-        match self.shared.read(group, at, read_set).await {
+        match self.shared.read(group, at, read_set.into()).await {
             Ok((_, Found::Cuts(keys))) => Ok(keys),
             Ok((_, other)) => Err(other_kind(&other)),
             Err(Error::FailedPrecondition(_)) => Ok(Vec::new()),
@@ -350,7 +351,7 @@ impl Snapshot {
             let (group, range) = shared.inner.placement.first_of(GroupId::ROOT, rest);
             let end = range.end.clone();
             let read_set = ReadSet::History { range, after, resume: resume.cloned() };
-            let found = shared.read(group, ReadAt::Exactly(at), read_set).await?.1;
+            let found = shared.read(group, ReadAt::Exactly(at), read_set.into()).await?.1;
             let Found::History(page) = found else { return Err(other_kind(&found)) };
             // If the range continues in another group, resume at that group's first key. The
             // timestamp `MIN` makes the next page include all versions of that key.
@@ -376,7 +377,7 @@ impl Snapshot {
                 let ask = || async move {
                     let (group, held) = shared.inner.placement.first_of(group, requested);
                     let at = ReadAt::Newest { at_least: Timestamp::MIN };
-                    match shared.read(group, at, ReadSet::Size(held.clone())).await?.1 {
+                    match shared.read(group, at, ReadSet::Size(held.clone()).into()).await?.1 {
                         Found::Size(bytes) => Ok((bytes, held.end)),
                         other => Err(other_kind(&other)),
                     }
@@ -426,7 +427,7 @@ impl Snapshot {
             let shared = self.shared.clone();
             let send = move |keys| async move {
                 let (_, found) =
-                    shared.read(group, ReadAt::Exactly(at), ReadSet::Keys(keys)).await?;
+                    shared.read(group, ReadAt::Exactly(at), ReadSet::Keys(keys).into()).await?;
                 values(found)
             };
             if !self.gathers {
@@ -444,7 +445,7 @@ impl Snapshot {
             && keys.len() <= KEYS_MAX
         {
             let found = self.newest(*group, ReadSet::Keys(keys.clone()).into()).await?;
-            let found = values(found.ok_or_else(unsupported)?)?;
+            let found = values(found)?;
             if found.len() != keys.len() {
                 return Err(other_kind(&Found::Values(found)));
             }
@@ -456,8 +457,8 @@ impl Snapshot {
     }
 
     /// Reads from one group at the newest timestamp that its nearest replica can serve, and fixes
-    /// the snapshot to that timestamp. Returns `None` if the servers are too old for a required term.
-    async fn newest(&self, group: GroupId, what: Selection) -> Result<Option<Found>, Error> {
+    /// the snapshot to that timestamp.
+    async fn newest(&self, group: GroupId, what: Selection) -> Result<Found, Error> {
         let shared = &self.shared;
         let turn = shared.turn.lock().await;
         let at = match shared.at.get() {
@@ -467,11 +468,9 @@ impl Snapshot {
         if shared.at.get().is_some() {
             drop(turn); // other reads may continue, because the timestamp is fixed
         }
-        let Some((at, found)) = shared.call(group, at, what).await? else {
-            return Ok(None);
-        };
+        let (at, found) = shared.read(group, at, what).await?;
         shared.at.get_or_init(|| at);
-        Ok(Some(found))
+        Ok(found)
     }
 
     /// Fixes an open bound for reads that span several groups.
@@ -494,21 +493,17 @@ impl Snapshot {
 }
 
 impl Source for Snapshot {
-    async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
+    async fn stored(&self, group: GroupId, what: Selection) -> Result<Page, Error> {
         if let Some(page) = self.shared.private.get().and_then(|private| private.select(&what)) {
-            return Ok(Some(page));
+            return Ok(page);
         }
         let found = match self.fixed() {
-            Some(at) => {
-                let served = self.shared.call(group, ReadAt::Exactly(at), what).await?;
-                served.map(|(_, found)| found)
-            }
+            Some(at) => self.shared.read(group, ReadAt::Exactly(at), what).await?.1,
             None => self.newest(group, what).await?,
         };
         match found {
-            None => Ok(None),
-            Some(Found::Page(page)) => Ok(Some(page)),
-            Some(other) => Err(other_kind(&other)),
+            Found::Page(page) => Ok(page),
+            other => Err(other_kind(&other)),
         }
     }
 
@@ -524,7 +519,7 @@ impl Shared {
         let latest = self.inner.clock.now()?.latest();
         let asks = reads.into_iter().map(|(group, what)| async move {
             let body = Operation::SafeTime { what };
-            let reply = self.ask(group, body, None).await?.ok_or_else(unsupported)?;
+            let reply = self.ask(group, body, None).await?;
             match reply.body {
                 ReplyBody::SafeTime(at) => Ok(at),
                 other => Err(unexpected(&other)),
@@ -540,7 +535,7 @@ impl Shared {
         group: GroupId,
         body: Operation,
         strong_at: Option<Timestamp>,
-    ) -> BoxFuture<'_, Result<Option<Reply>, Error>> {
+    ) -> BoxFuture<'_, Result<Reply, Error>> {
         let (router, limits) = (&self.inner.router, self.limits);
         let call: BoxFuture<'_, _> = match (self.direction.get(), self.followers.get()) {
             (None, None) => Box::pin(router.call_replicas(group, body, strong_at, limits)),
@@ -561,7 +556,7 @@ impl Shared {
         let at = ReadAt::Newest { at_least: self.at_least };
         let body = Operation::Snapshot { at, what: what.clone().into() };
         let reply = self.inner.router.call_within(*group, body, None, self.limits).await?;
-        match reply.ok_or_else(unsupported)?.body {
+        match reply.body {
             ReplyBody::Snapshot { at, .. } => Ok(at),
             other => Err(unexpected(&other)),
         }
@@ -572,25 +567,14 @@ impl Shared {
         &self,
         group: GroupId,
         at: ReadAt,
-        what: ReadSet,
-    ) -> Result<(Timestamp, Found), Error> {
-        self.call(group, at, what.into()).await?.ok_or_else(unsupported)
-    }
-
-    /// Like [`read`](Self::read), with terms. Returns `None` if the servers are too old for a
-    /// required term.
-    async fn call(
-        &self,
-        group: GroupId,
-        at: ReadAt,
         what: Selection,
-    ) -> Result<Option<(Timestamp, Found)>, Error> {
+    ) -> Result<(Timestamp, Found), Error> {
         let body = Operation::Snapshot { at, what };
         let strong_at = match at {
             ReadAt::Exactly(at) if self.is_strong => Some(at),
             _ => None,
         };
-        let Some(reply) = self.ask(group, body, strong_at).await? else { return Ok(None) };
+        let reply = self.ask(group, body, strong_at).await?;
         let ReplyBody::Snapshot { at: served, found } = reply.body else {
             return Err(unexpected(&reply.body));
         };
@@ -602,7 +586,7 @@ impl Shared {
             let what = format!("{group} answered a read at {at:?} with data at {served}");
             return Err(Error::FailedPrecondition(what)); // R4: outside the bound
         }
-        Ok(Some((served, found)))
+        Ok((served, found))
     }
 }
 

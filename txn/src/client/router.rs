@@ -17,15 +17,13 @@ mod waits;
 use super::network::Network;
 use super::options::{Limits, micros, too_late};
 use super::{ClientClock, ClientConfig, Placement};
-use crate::plants;
 pub use directed::{Direction, Replicas};
 use distance::Distances;
 use futures::future::BoxFuture;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
-use proto::operation::{Call, Operation, Question, TERMS_LEVEL, unsupported};
-use proto::plant::has_fault;
+use proto::operation::{Call, Operation, Question};
 use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
@@ -47,9 +45,8 @@ const REQUEST_US_MAX: u64 = 15_000_000;
 /// The maximum delay before retrying an overloaded node.
 const FULL_PAUSE_MS_MAX: u64 = 320;
 
-/// The result of a request with terms. It is `Ok(None)` if the request was not sent, because the
-/// node is too old for a required term (X15).
-pub(crate) type Served = Result<Option<Reply>, Error>;
+/// The answer of a node.
+pub(crate) type Served = Result<Reply, Error>;
 
 /// The state of the search for a leader.
 #[derive(Default)]
@@ -105,7 +102,7 @@ pub struct Router {
 
 impl Router {
     /// Creates a router that knows nothing about the groups yet.
-    pub(crate) fn over(
+    pub(crate) fn new(
         transport: Arc<dyn Network>,
         clock: Arc<dyn ClientClock>,
         placement: Arc<dyn Placement>,
@@ -132,18 +129,16 @@ impl Router {
         }
     }
 
-    /// Sends an operation to the leader of a group. An older server does not get the optional terms
-    /// (X15).
+    /// Sends an operation to the leader of a group.
     ///
     /// # Errors
-    /// Returns any error from the leader, and `FailedPrecondition` if the server is too old for a
-    /// required term. If no leader replies within the operation time limit, returns
+    /// Returns any error from the leader. If no leader replies within the operation time limit, returns
     /// `ClockUnavailable` if a majority of the nodes have no clock bound (T5), and
     /// `DeadlineExceeded` otherwise. Neither error says whether the operation took effect. Use the
     /// transaction id to find out (X9).
     #[doc(hidden)]
     pub async fn call(&self, group: GroupId, operation: Operation) -> Result<Reply, Error> {
-        self.call_within(group, operation, None, self.limits()).await?.ok_or_else(unsupported)
+        self.call_within(group, operation, None, self.limits()).await
     }
 
     /// Like [`call`](Self::call), with time limits. If `pinned` is set, the operation is valid only
@@ -211,15 +206,14 @@ impl Router {
                     search.waits = None;
                 }
                 match answer {
-                    Some(Ok(Some(reply))) => {
+                    Some(Ok(reply)) => {
                         self.measure(target.node, now.latest(), &reply);
                         self.remember(
                             group,
                             Leader { node: target.node, ballot: Some(reply.ballot) },
                         );
-                        return Ok(Some(reply));
+                        return Ok(reply);
                     }
-                    Some(Ok(None)) => return Ok(None),
                     Some(Err(Error::StaleBallot { ballot })) if pinned.is_none() => {
                         target.ballot = Some(ballot);
                         self.remember(group, target);
@@ -358,7 +352,7 @@ impl Router {
                     }
                     Err(Error::StaleRoute { descriptor: Some(descriptor) })
                 }
-                Some(answer) => answer?.ok_or_else(unsupported),
+                Some(answer) => answer,
                 None => Err(Error::DeadlineExceeded(format!("no answer from {node}"))),
             };
         }
@@ -366,16 +360,10 @@ impl Router {
 
     /// Sends a request to the known leader and ignores the answer.
     #[doc(hidden)]
-    pub fn post(&self, group: GroupId, mut operation: Operation) {
+    pub fn post(&self, group: GroupId, operation: Operation) {
         let target = self.leader(group);
         let relay = self.detours.lock().relay_for(target.node);
         let (next, onward) = relay.map_or((target.node, None), |relay| (relay, Some(target.node)));
-        if operation.level() > self.transport.level(next) {
-            operation.drop_terms_above(self.transport.level(next));
-        }
-        if operation.has_terms() && !self.transport.accepts_terms(next) && !operation.drop_terms() {
-            return;
-        }
         let now = self.clock.now();
         if let Ok(deadline) = now.and_then(|now| self.limits().give_up_at(now)) {
             let generation = self.generation(group);
@@ -389,34 +377,6 @@ impl Router {
         self.transport.nodes()
     }
 
-    /// Whether no node is known to lack requests without a wait.
-    pub(crate) fn can_try(&self) -> bool {
-        self.all_read(proto::staging::LEVEL)
-    }
-
-    /// Whether no node is known to lack the terms of a level.
-    pub(crate) fn all_read(&self, wanted: u32) -> bool {
-        let is_old = |node| {
-            let level = self.transport.level(node);
-            level > 0 && (level < wanted || !self.transport.accepts_terms(node))
-        };
-        !self.nodes().into_iter().any(is_old)
-    }
-
-    /// Whether portions can reach any node. The transport of a released program carries none.
-    pub(crate) fn can_stage(&self) -> bool {
-        let reads = |node| {
-            self.transport.accepts_terms(node)
-                && self.transport.level(node) >= proto::staging::LEVEL
-        };
-        self.nodes().into_iter().any(reads)
-    }
-
-    /// The newest level that a group's leader can read, or 0 if unknown.
-    pub(crate) fn level_of_leader(&self, group: GroupId) -> u32 {
-        self.transport.level(self.leader(group).node)
-    }
-
     /// Sends a call once. Returns `None` if no reply arrives in time.
     async fn attempt(&self, node: NodeId, call: Call, timeout: Duration) -> Option<Served> {
         let answer = async {
@@ -424,49 +384,13 @@ impl Router {
             if let Some(relay) = relay {
                 return Box::pin(self.by_detour(node, relay, call)).await;
             }
-            if call.operation.level() > 1 && self.transport.level(node) == 0 {
-                // The network refuses to send this call while the node's level is unknown (E2).
-                // Every reply includes the node's level, so ask for the status first.
-                let status = Call { operation: Operation::Status, ..call };
-                let answer = self.transport.send(node, status).await?;
-                if let Err(error) = answer
-                    && self.transport.level(node) == 0
-                {
-                    return Some(Err(error)); // node unreachable; the router tries another
-                }
-            }
-            self.deliver(node, call).await
+            self.transport.send(node, call).await
         };
         // A call that is answered at once needs no timer.
         let late = async { self.clock.sleep(timeout).await };
         match future::select(pin!(answer), pin!(late)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => None,
-        }
-    }
-
-    /// Sends a call with its terms, or without them if the node is too old for them (X15).
-    async fn deliver(&self, node: NodeId, mut call: Call) -> Option<Served> {
-        let accepts =
-            || self.transport.accepts_terms(node) || has_fault(plants::TERM_SENT_TO_OLDER);
-        if call.operation.level() > self.transport.level(node) {
-            call.operation.drop_terms_above(self.transport.level(node));
-        }
-        let sends_terms = call.operation.has_terms() && accepts();
-        if !sends_terms && !call.operation.drop_terms() && !has_fault(plants::REQUIRED_TERM_DROPPED)
-        {
-            return Some(Ok(None));
-        }
-        let level = call.operation.level();
-        if level > self.transport.level(node).max(TERMS_LEVEL) {
-            return Some(Ok(None));
-        }
-        let is_too_old = || !accepts() || level > self.transport.level(node).max(TERMS_LEVEL);
-        match self.transport.send(node, call).await? {
-            // An older program has just replaced the server. Count the call as lost, so that it is
-            // sent again without its terms.
-            Err(Error::FailedPrecondition(_)) if sends_terms && is_too_old() => None,
-            answer => Some(answer.map(Some)),
         }
     }
 

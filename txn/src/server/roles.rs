@@ -57,8 +57,6 @@ pub(crate) struct Active {
     pub keys: usize,
     /// Requests with numbers from 1 to this one are refused (G48).
     pub freed_upto: u32,
-    /// Whether its portions have records. The first portion decides.
-    pub has_records: Option<bool>,
 }
 
 impl Active {
@@ -69,7 +67,6 @@ impl Active {
             since: now.latest(),
             keys: 0,
             freed_upto: 0,
-            has_records: None,
         }
     }
 }

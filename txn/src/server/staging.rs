@@ -73,8 +73,6 @@ pub(crate) struct Staging {
     pub is_congested: bool,
     /// A replica that lacks the room to write portions (Z22).
     pub starved: Option<NodeId>,
-    /// Whether the universe's level allows records of portions.
-    may_record: bool,
 }
 
 /// The portions of a committed attempt that are on their way.
@@ -120,11 +118,6 @@ impl Manager {
         if let Some(Leading { staging, .. }) = &mut self.leading {
             (staging.is_congested, staging.starved) = (is_congested, starved);
         }
-    }
-
-    /// Lets this leader keep records of portions, for the attempts that begin from now on.
-    pub fn allow_records(&mut self) {
-        self.leading.iter_mut().for_each(|leading| leading.staging.may_record = true);
     }
 }
 
@@ -245,11 +238,7 @@ impl Leader<'_> {
                         .for_each(|span| cover(&mut ranges, &span));
                     let action =
                         Action::Stage { number, ranges, portion: codec::encode(&portion).into() };
-                    let Leading { staging, roles, .. } = &mut *self.leading;
-                    let has_records = roles
-                        .active(txn)
-                        .is_some_and(|of| *of.has_records.get_or_insert(staging.may_record));
-                    staging.steps.push(Step { txn, action, has_records });
+                    self.leading.staging.steps.push(Step { txn, action, has_records: true });
                 }
             }
         }

@@ -7,8 +7,9 @@ use super::*;
 use proto::command::Handover;
 use proto::directory::TAG_TIMESTAMP;
 use proto::keys::Write;
+use proto::locking::Detail;
+use proto::operation::{Commit, Manner, Operation, Prepare, Read};
 use proto::peer::PeerBody;
-use proto::request::Body;
 use proto::request::{Age, Outcome};
 use proto::request::{Found, LockMode, ReadSet};
 use proto::stamp::IN_KEY;
@@ -52,11 +53,11 @@ impl Bench {
         bench
     }
 
-    fn ask(&mut self, at_ms: u64, ballot: Option<Ballot>, body: Body) -> Effects {
+    fn ask(&mut self, at_ms: u64, ballot: Option<Ballot>, body: Operation) -> Effects {
         let mut out = Effects::default();
         let id = RequestId(self.next);
         self.next += 1;
-        self.manager.request(now(at_ms), id, (ballot, ms(at_ms + 9_000)), body, &mut out);
+        self.manager.call(now(at_ms), id, (ballot, ms(at_ms + 9_000)), body, &mut out);
         out
     }
 
@@ -66,7 +67,15 @@ impl Bench {
         let txn = READER;
         let age = age(READER);
         let mode = LockMode::Shared;
-        let body = Body::Read { txn, age, holds_locks: false, mode, what };
+        let body = Operation::Read(Read {
+            txn,
+            age,
+            holds_locks: false,
+            claim: mode.into(),
+            what: what.into(),
+            manner: Manner::Wounding,
+            detail: Detail::default(),
+        });
         self.ask(at_ms, None, body)
     }
 
@@ -74,8 +83,14 @@ impl Bench {
         let txn = READER;
         let age = age(READER);
         let writes = Vec::new();
-        let body =
-            Body::Prepare { txn, age, holds_locks: true, coordinator, writes, handover: None };
+        let body = Operation::Prepare(Prepare {
+            txn,
+            age,
+            holds_locks: true,
+            coordinator,
+            writes: writes.into(),
+            handover: None,
+        });
         self.ask(at_ms, Some(self.ballot), body)
     }
 
@@ -83,14 +98,16 @@ impl Bench {
         let txn = READER;
         let age = age(READER);
         let participants = Vec::new();
-        let body = Body::Commit {
+        let body = Operation::Commit(Commit {
             txn,
             age,
             holds_locks: true,
-            writes: Vec::new(),
+            writes: Vec::new().into(),
             participants,
             before: None,
-        };
+            is_stamped: false,
+            yields: false,
+        });
         let out = self.ask(at_ms, Some(self.ballot), body);
         out.reply.into_iter().map(|(_, answer)| answer).collect()
     }
@@ -102,8 +119,16 @@ impl Bench {
         let txn = WRITER;
         let age = age(WRITER);
         let participants = Vec::new();
-        let body =
-            Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
+        let body = Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks: false,
+            writes: writes.into(),
+            participants,
+            before: None,
+            is_stamped: false,
+            yields: false,
+        });
         let proposed = self.ask(at_ms, Some(self.ballot), body).propose;
         let [Command::Commit(record)] = &proposed[..] else { panic!("no lock for {txn}") };
         let at = record.timestamp;
@@ -165,7 +190,8 @@ fn a_repeated_commit_of_reads_hears_what_the_first_one_heard() {
     bench.read(100);
     let again = bench.commit_of_reads(110);
     assert_eq!(first, again);
-    let asked = bench.ask(120, Some(bench.ballot), Body::Resolve { txn: READER });
+    let asked =
+        bench.ask(120, Some(bench.ballot), Operation::Resolve { txn: READER, cancels: false });
     assert!(asked.propose.is_empty());
     let [Ok(ReplyBody::Committed(receipt))] = &again[..] else { panic!("{again:?}") };
     assert!(receipt.timestamp < written, "it read the earlier version");
@@ -219,13 +245,17 @@ fn nobody_is_coordinator_and_participant() {
     bench.read(10);
     let answers = bench.prepare(20, GroupId(2)).reply;
     assert!(matches!(answers[..], [(_, Err(Error::InvalidArgument(_)))]));
-    let commit = |participant| Body::Commit {
-        txn: READER,
-        age: age(READER),
-        holds_locks: true,
-        writes: Vec::new(),
-        participants: vec![participant],
-        before: None,
+    let commit = |participant| {
+        Operation::Commit(Commit {
+            txn: READER,
+            age: age(READER),
+            holds_locks: true,
+            writes: Vec::new().into(),
+            participants: vec![participant],
+            before: None,
+            is_stamped: false,
+            yields: false,
+        })
     };
     let answers = bench.ask(30, Some(bench.ballot), commit(GroupId(2))).reply;
     assert!(matches!(answers[..], [(_, Err(Error::InvalidArgument(_)))]));
@@ -247,7 +277,15 @@ fn who_locks_a_range_to_copy_it_hears_of_the_newest_timestamp() {
     let txn = READER;
     let age = age(READER);
     let mode = LockMode::Exclusive;
-    let body = Body::Read { txn, age, holds_locks: false, mode, what };
+    let body = Operation::Read(Read {
+        txn,
+        age,
+        holds_locks: false,
+        claim: mode.into(),
+        what: what.into(),
+        manner: Manner::Wounding,
+        detail: Detail::default(),
+    });
     let out = bench.ask(200, None, body);
     assert!(matches!(&out.read[..], [job] if job.tag.ahead >= written), "{out:?}");
 }
@@ -262,7 +300,14 @@ fn nobody_moves_a_range_without_keys() {
     let range = KeyRange { start: b"b"[..].into(), end: b"a"[..].into() };
     let to = GroupId(3);
     let handover = Some(Handover::Give { range, to });
-    let body = Body::Prepare { txn, age, holds_locks: false, coordinator: OTHER, writes, handover };
+    let body = Operation::Prepare(Prepare {
+        txn,
+        age,
+        holds_locks: false,
+        coordinator: OTHER,
+        writes: writes.into(),
+        handover,
+    });
     let out = bench.ask(10, Some(bench.ballot), body);
     assert!(matches!(out.reply[..], [(_, Err(Error::InvalidArgument(_)))]));
     assert!(out.propose.is_empty());
@@ -277,7 +322,16 @@ fn a_commit_that_waits_for_the_lease_stays_below_its_bound() {
         let age = age(WRITER);
         let participants = Vec::new();
         let before = Some(bound);
-        let body = Body::Commit { txn, age, holds_locks: false, writes, participants, before };
+        let body = Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks: false,
+            writes: writes.into(),
+            participants,
+            before,
+            is_stamped: false,
+            yields: false,
+        });
         let out = bench.ask(10, Some(bench.ballot), body);
         assert!(out.propose.is_empty(), "L4: nothing can be promised at the end of a lease");
         bench.manager.lease(ms(9_000));
@@ -312,8 +366,17 @@ fn a_coordinator_fills_its_stamps_before_it_proposes() {
     let mut bench = Bench::new(ms(60_000));
     let (txn, age, (writes, stamps)) = (WRITER, age(WRITER), stamped_write());
     let participants = Vec::new();
-    let body = Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
-    let out = bench.ask(10, Some(bench.ballot), body.with_stamps(stamps));
+    let body = Operation::Commit(Commit {
+        txn,
+        age,
+        holds_locks: false,
+        writes: writes.into(),
+        participants,
+        before: None,
+        is_stamped: false,
+        yields: false,
+    });
+    let out = bench.ask(10, Some(bench.ballot), with_stamps(body, stamps));
     let [Command::Commit(record)] = &out.propose[..] else { panic!("{out:?}") };
     assert_eq!(record.writes, [filled(record.timestamp)]);
 }
@@ -329,9 +392,15 @@ fn a_participant_fills_its_stamps_with_the_decision() {
             let (txn, age, (writes, stamps)) = (READER, age(READER), stamped_write());
             let coordinator = OTHER;
             let handover = None;
-            let body =
-                Body::Prepare { txn, age, holds_locks: false, coordinator, writes, handover };
-            let mut out = bench.ask(10, Some(bench.ballot), body.with_stamps(stamps.clone()));
+            let body = Operation::Prepare(Prepare {
+                txn,
+                age,
+                holds_locks: false,
+                coordinator,
+                writes: writes.into(),
+                handover,
+            });
+            let mut out = bench.ask(10, Some(bench.ballot), with_stamps(body, stamps.clone()));
             let prepare = out.propose.remove(0);
             assert!(matches!(&prepare, Command::PrepareStamped(..)), "{prepare:?}");
             let changes = bench.manager.apply(now(11), prepare, &mut out);
@@ -372,11 +441,26 @@ fn stamps_outside_of_their_values_are_refused() {
         let before = None;
         let handover = None;
         let holds_locks = false;
-        let commit =
-            Body::Commit { txn, age, holds_locks, writes: writes.clone(), participants, before };
-        let prepare = Body::Prepare { txn, age, holds_locks, coordinator, writes, handover };
+        let commit = Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks,
+            writes: writes.clone().into(),
+            participants,
+            before,
+            is_stamped: false,
+            yields: false,
+        });
+        let prepare = Operation::Prepare(Prepare {
+            txn,
+            age,
+            holds_locks,
+            coordinator,
+            writes: writes.into(),
+            handover,
+        });
         for body in [commit, prepare] {
-            let body = body.with_stamps(vec![Stamps { write, places: places.clone() }]);
+            let body = with_stamps(body, vec![Stamps { write, places: places.clone() }]);
             let out = bench.ask(10, Some(bench.ballot), body);
             assert!(matches!(out.reply[..], [(_, Err(Error::InvalidArgument(_)))]), "{out:?}");
             assert!(out.propose.is_empty() && bench.manager.lock_holders() == 0);
@@ -400,16 +484,30 @@ impl Bench {
         let age = age(txn);
         let holds_locks = false;
         let body = match coordinator {
-            Some(coordinator) => {
-                Body::Prepare { txn, age, holds_locks, coordinator, writes, handover: None }
-            }
+            Some(coordinator) => Operation::Prepare(Prepare {
+                txn,
+                age,
+                holds_locks,
+                coordinator,
+                writes: writes.into(),
+                handover: None,
+            }),
             None => {
                 let participants = Vec::new();
                 let before = None;
-                Body::Commit { txn, age, holds_locks, writes, participants, before }
+                Operation::Commit(Commit {
+                    txn,
+                    age,
+                    holds_locks,
+                    writes: writes.into(),
+                    participants,
+                    before,
+                    is_stamped: false,
+                    yields: false,
+                })
             }
         };
-        self.ask(at_ms, Some(self.ballot), body.with_stamps(stamps))
+        self.ask(at_ms, Some(self.ballot), with_stamps(body, stamps))
     }
 
     /// Reads all events under a shared lock.
@@ -418,7 +516,19 @@ impl Bench {
         let what = ReadSet::Range { range: KeyRange::prefix(b"e"), max_rows: 100 };
         let age = age(txn);
         let mode = LockMode::Shared;
-        self.ask(at_ms, None, Body::Read { txn, age, holds_locks: false, mode, what })
+        self.ask(
+            at_ms,
+            None,
+            Operation::Read(Read {
+                txn,
+                age,
+                holds_locks: false,
+                claim: mode.into(),
+                what: what.into(),
+                manner: Manner::Wounding,
+                detail: Detail::default(),
+            }),
+        )
     }
 }
 
@@ -426,7 +536,7 @@ impl Bench {
 #[test]
 fn a_read_that_its_rollback_has_overtaken_takes_no_locks() {
     let mut bench = Bench::new(ms(60_000));
-    bench.ask(10, None, Body::Rollback { txn: READER });
+    bench.ask(10, None, Operation::Rollback { txn: READER });
     assert!(bench.read(11).read.is_empty());
     assert_eq!(bench.manager.lock_holders(), 0);
 }
@@ -436,14 +546,31 @@ fn a_read_that_its_rollback_has_overtaken_takes_no_locks() {
 fn a_commit_without_writes_outlives_a_read_that_waited() {
     let mut bench = Bench::new(ms(60_000));
     let (what, mode) = (ReadSet::Keys(vec![Key::from_static(b"k")]), LockMode::Exclusive);
-    let read =
-        |txn| Body::Read { txn, age: age(txn), holds_locks: false, mode, what: what.clone() };
+    let read = |txn| {
+        Operation::Read(Read {
+            txn,
+            age: age(txn),
+            holds_locks: false,
+            claim: mode.into(),
+            what: what.clone().into(),
+            manner: Manner::Wounding,
+            detail: Detail::default(),
+        })
+    };
     let txn = TxnId { client: 3, seq: 1 };
     bench.ask(10, None, read(WRITER));
     bench.ask(10, None, read(txn));
     let (writes, participants) = (Vec::new(), vec![OTHER]);
-    let commit =
-        Body::Commit { txn, age: age(txn), holds_locks: false, writes, participants, before: None };
+    let commit = Operation::Commit(Commit {
+        txn,
+        age: age(txn),
+        holds_locks: false,
+        writes: writes.into(),
+        participants,
+        before: None,
+        is_stamped: false,
+        yields: false,
+    });
     bench.ask(20, Some(bench.ballot), commit);
     let mut out = Effects::default();
     bench.manager.tick(now(9_100), &mut out);
@@ -463,10 +590,19 @@ fn a_group_that_waits_to_prepare_refuses_to_coordinate() {
     let age = age(txn);
     let writes = Vec::new();
     let participants = vec![OTHER];
-    let commit = Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
+    let commit = Operation::Commit(Commit {
+        txn,
+        age,
+        holds_locks: false,
+        writes: writes.into(),
+        participants,
+        before: None,
+        is_stamped: false,
+        yields: false,
+    });
     let out = bench.ask(30, Some(bench.ballot), commit);
     assert!(matches!(out.reply[..], [(_, Err(Error::FailedPrecondition(_)))]), "{out:?}");
-    let out = bench.ask(40, None, Body::Rollback { txn: WRITER });
+    let out = bench.ask(40, None, Operation::Rollback { txn: WRITER });
     assert!(matches!(out.propose[..], [Command::PrepareStamped(..)]), "{out:?}");
 }
 
@@ -485,7 +621,7 @@ fn new_events_exclude_readers_and_not_each_other() {
     let mut bench = Bench::new(ms(60_000));
     assert_eq!(bench.read_log(10, 2).read.len(), 1);
     assert_eq!(appended(&bench.append(20, 3, None)), None, "an older transaction has read the log");
-    let out = bench.ask(30, None, Body::Rollback { txn: WRITER });
+    let out = bench.ask(30, None, Operation::Rollback { txn: WRITER });
     let first = appended(&out).expect("the log is free");
     let second = appended(&bench.append(40, 4, None)).expect("an event waits for no other event");
     assert!(first < second);
@@ -538,9 +674,17 @@ impl Bench {
         let writes = vec![Write { key: Key::from_static(b"k"), value: Some(Value::new()) }];
         let age = age(txn);
         let participants = Vec::new();
-        let body =
-            Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
-        self.ask(at_ms, Some(self.ballot), body.with_absent(vec![0]))
+        let body = Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks: false,
+            writes: writes.into(),
+            participants,
+            before: None,
+            is_stamped: false,
+            yields: false,
+        });
+        self.ask(at_ms, Some(self.ballot), if_absent(body))
     }
 
     /// Sends the prepare request of a transaction that inserts the key `k`.
@@ -549,9 +693,15 @@ impl Bench {
         let txn = WRITER;
         let age = age(WRITER);
         let coordinator = OTHER;
-        let body =
-            Body::Prepare { txn, age, holds_locks: false, coordinator, writes, handover: None };
-        self.ask(at_ms, Some(self.ballot), body.with_absent(vec![0]))
+        let body = Operation::Prepare(Prepare {
+            txn,
+            age,
+            holds_locks: false,
+            coordinator,
+            writes: writes.into(),
+            handover: None,
+        });
+        self.ask(at_ms, Some(self.ballot), if_absent(body))
     }
 
     /// Completes the only read in `asked`. `has_row` says whether the read finds a row.
@@ -639,4 +789,27 @@ fn the_result_of_an_overtaken_read_is_not_used() {
     bench.insert(610, WRITER);
     let out = bench.found(620, &asked, false);
     assert!(out.propose.is_empty() && out.reply.is_empty());
+}
+
+fn writes_of(operation: &mut Operation) -> &mut proto::operation::Writes {
+    match operation {
+        Operation::Prepare(Prepare { writes, .. }) | Operation::Commit(Commit { writes, .. }) => {
+            writes
+        }
+        other => panic!("{other:?} has no writes"),
+    }
+}
+
+fn with_stamps(mut operation: Operation, stamps: Vec<proto::stamp::Stamps>) -> Operation {
+    writes_of(&mut operation).stamps = stamps;
+    if let Operation::Commit(commit) = &mut operation {
+        commit.is_stamped = true;
+    }
+    operation
+}
+
+/// Requires that the first written key has no row.
+fn if_absent(mut operation: Operation) -> Operation {
+    writes_of(&mut operation).absent = vec![0];
+    operation
 }

@@ -392,7 +392,7 @@ impl Runner {
             self.us = self.us.max(passed);
             self.apply(group)?;
         }
-        let (now, has_records) = (self.now(), self.has_records);
+        let now = self.now();
         let led = self.led(group)?;
         std::mem::swap(&mut led.leader, &mut led.follower);
         led.ballot.round += 1;
@@ -401,9 +401,6 @@ impl Runner {
         let lease_start = now.latest().max(bound.unwrap_or_default());
         let lease_end = lease_start.plus_micros(LEASE_US);
         led.leader.manager.lead(led.ballot, lease_start, lease_end);
-        if has_records {
-            led.leader.manager.allow_records();
-        }
         let ballot = led.ballot;
         writeln!(self.output, "{group} is led under {ballot}")?;
         Ok(())
@@ -533,9 +530,17 @@ impl Runner {
     ) -> Result<(), Box<dyn Error>> {
         let now = self.now();
         let mut out = Effects::default();
+        let has_records = self.has_records;
         let led = self.led(group)?;
         step(&mut led.leader.manager, now, &mut out);
-        let steps = led.leader.manager.take_steps().into_iter().map(Logged::Step);
+        // Without records, the log is that of a leader of level 7.
+        let steps = led.leader.manager.take_steps().into_iter();
+        let steps = steps.map(|step| {
+            Logged::Step(proto::staging::Step {
+                has_records: step.has_records && has_records,
+                ..step
+            })
+        });
         for entry in steps.chain(out.propose.into_iter().map(Logged::Command)) {
             writeln!(self.output, "{group} proposes {}", notation::entry(&entry))?;
             self.led(group)?.proposed.push_back(entry);

@@ -3,7 +3,8 @@
 
 use super::notation::{self, Txn, Wanted};
 use proto::keys::{Span, Write};
-use proto::request::{Body, Found, Outcome, ReadAt, ReadSet};
+use proto::operation::{Commit, Operation, Prepare};
+use proto::request::{Found, Outcome, ReadAt, ReadSet};
 use proto::{Ballot, Command as Logged, GroupId, Key, NodeId, Slot};
 use std::error::Error;
 use std::fmt::Write as _;
@@ -147,25 +148,27 @@ impl goldenscript::Runner for Runner {
                 self.output.clear();
             }
             Command::Commit(txn, keys) => {
-                let body = Body::Commit {
+                let body = Operation::Commit(Commit {
                     txn: txn.0,
                     age: txn.age(),
                     holds_locks: false,
-                    writes: writes(keys),
+                    writes: writes(keys).into(),
                     participants: Vec::new(),
                     before: None,
-                };
+                    is_stamped: false,
+                    yields: false,
+                });
                 self.ask(Role::Leader, format!("commit of {}", txn.0), body)?;
             }
             Command::Prepare(txn, keys) => {
-                let body = Body::Prepare {
+                let body = Operation::Prepare(Prepare {
                     txn: txn.0,
                     age: txn.age(),
                     holds_locks: false,
                     coordinator: GroupId(2),
-                    writes: writes(keys),
+                    writes: writes(keys).into(),
                     handover: None,
-                };
+                });
                 self.ask(Role::Leader, format!("prepare of {}", txn.0), body)?;
             }
             Command::Decide { txn, at } => {
@@ -199,12 +202,12 @@ impl goldenscript::Runner for Runner {
                     }
                 };
                 let name = format!("read of {} {when}", notation::spans(&spans));
-                self.ask(*role, name, Body::Snapshot { at, what: read_set(&spans) })?;
+                self.ask(*role, name, Operation::Snapshot { at, what: read_set(&spans).into() })?;
             }
             Command::Safe(role, spans) => {
                 let spans: Vec<Span> = spans.iter().map(|span| span.0.clone()).collect();
                 let name = format!("how safe {} is", notation::spans(&spans));
-                self.ask(*role, name, Body::SafeTime { what: read_set(&spans) })?;
+                self.ask(*role, name, Operation::SafeTime { what: read_set(&spans) })?;
             }
             Command::Ask => self.ask_leader()?,
             Command::Tell => self.word(None)?,
@@ -273,12 +276,12 @@ impl Runner {
         replica.as_mut().ok_or_else(|| "no group; begin with `group`".into())
     }
 
-    fn ask(&mut self, role: Role, name: String, body: Body) -> Result<(), Box<dyn Error>> {
+    fn ask(&mut self, role: Role, name: String, body: Operation) -> Result<(), Box<dyn Error>> {
         let id = RequestId(self.asked.len() as u64);
         self.asked.push(name);
         let deadline = Timestamp::from_micros(self.us + DEADLINE_MS * 1_000);
         let ballot = Some(self.ballot);
-        self.act(role, |manager, now, out| manager.request(now, id, (ballot, deadline), body, out))
+        self.act(role, |manager, now, out| manager.call(now, id, (ballot, deadline), body, out))
     }
 
     fn ask_leader(&mut self) -> Result<(), Box<dyn Error>> {

@@ -103,21 +103,19 @@ impl Connection {
     /// Asks a node a question beside the published requests.
     ///
     /// # Errors
-    /// The node refuses, does not answer, or runs an earlier release.
+    /// The node refuses, or does not answer.
     pub async fn question<T: DeserializeOwned>(
         &self,
         node: NodeId,
         question: Question,
     ) -> Result<T, Exit> {
         let (to, map) = (self.target(node).map_err(Exit::failed)?, self.cached_map());
-        // A change may have to raise the level, which takes a dozen round trips.
+        // A change may have to wait for an election.
         let within = REPLY_TIMEOUT * if matches!(question, Question::SetLease(_)) { 6 } else { 1 };
         let question = serde_json::to_string(&question).expect("keys are text");
         let asked =
             rpc::question::ask(&to, &self.security, &map.founding.cluster, question, within);
         let answer = asked.await.map_err(Exit::failed)?;
-        let answer =
-            answer.ok_or_else(|| Exit::failed(format!("{node} runs an earlier release")))?;
         let answer = serde_json::from_str::<Result<T, access::Error>>(&answer);
         answer.map_err(Exit::failed)?.map_err(Exit::failed)
     }

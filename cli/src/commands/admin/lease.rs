@@ -16,9 +16,6 @@ round trips and 100 ms. `meridian admin status` shows the length in use.
 Votes that were granted keep their length. Clients wait 10 s for a leader, so with a longer lease
 a lost leader causes errors.
 
-The first use needs all servers, and raises the universe to level 6. Releases without this command
-can then neither connect nor open the folders.
-
 Examples:
   meridian admin lease 2s --connect 127.0.0.1:7101
   meridian admin lease 500ms --connect 127.0.0.1:7101    back to the default";
@@ -40,7 +37,7 @@ fn length(text: &str) -> Result<Duration, &'static str> {
 /// Runs the command.
 ///
 /// # Errors
-/// The length is out of range, or a server is down or runs an earlier release.
+/// The length is out of range, or no server answers.
 pub async fn run(Arguments { length, cluster }: Arguments) -> Result<(), Exit> {
     let (connection, state) = super::connect(&cluster).await?;
     let lease_ms = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);

@@ -104,13 +104,6 @@ mod tests {
         assert_eq!(numbers.len(), all().len());
     }
 
-    #[test]
-    fn every_released_plant_is_declared() {
-        for plant in proto::plant::Plant::ALL {
-            assert_eq!(parse(plant.name()).map(proto::plant::Plant::of), Ok(plant));
-        }
-    }
-
     /// The tests of the other suites take their faults from `sim::plants::of`, and would miss these.
     #[test]
     fn faults_above_the_kernel_belong_to_suites_that_see_them() {

@@ -6,7 +6,9 @@ use crate::universe::{PATIENCE, Universe};
 use bytes::Bytes;
 use proto::control::ControlRequest;
 use proto::keys::{Write, prefix_end};
-use proto::request::{Age, Body, LockMode, Members, ReadSet, Request};
+use proto::locking::Detail;
+use proto::operation::{Call, Commit, Manner, Operation, Read};
+use proto::request::{Age, LockMode, Members, ReadSet};
 use proto::{GroupId, KeyRange, NodeId, TxnId, root_rows};
 use rpc::{CallError, Connections, Faults, Target};
 use std::sync::Arc;
@@ -27,10 +29,11 @@ impl Line {
     }
 
     /// The group does not exist, so a request that passes the listener changes nothing.
-    async fn ask(&self, body: Body) -> Result<(), CallError> {
+    async fn ask(&self, body: Operation) -> Result<(), CallError> {
         let (group, deadline) = (GroupId(99), Timestamp::default());
-        let request = Request { group, generation: 0, ballot: None, deadline, body };
-        self.0.try_ask(&self.1, &request, PATIENCE).await.map(drop)
+        let call =
+            Call { group, generation: 0, ballot: None, deadline, onward: None, operation: body };
+        self.0.call_group(&self.1, call, PATIENCE).await.map(drop)
     }
 }
 
@@ -43,26 +46,45 @@ pub fn passed(result: Result<(), CallError>) -> Answer {
     }
 }
 
-fn requests(shop: &[u8]) -> Vec<(&'static str, Body, &'static [&'static str])> {
+fn requests(shop: &[u8]) -> Vec<(&'static str, Operation, &'static [&'static str])> {
     let (txn, age, holds_locks) = (TxnId::default(), Age::default(), false);
     let whole = KeyRange::prefix(shop);
     let row = Bytes::from([shop, b"row"].concat());
     let user = root_rows::key(root_rows::USER, b"admin");
     let map = root_rows::key(root_rows::NODE, b"");
-    let read = |what| Body::SafeTime { what };
+    let read = |what| Operation::SafeTime { what };
     let get = |keys: &[&Bytes]| ReadSet::Keys(keys.iter().copied().cloned().collect());
     let scan = |start: &Bytes, end: Bytes| {
         read(ReadSet::Range { range: KeyRange { start: start.clone(), end }, max_rows: 1 })
     };
     let commit = |keys: &[&Bytes]| {
         let writes = keys.iter().map(|key| Write { key: (*key).clone(), value: None }).collect();
-        Body::Commit { txn, age, holds_locks, writes, participants: Vec::new(), before: None }
+        Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks,
+            writes: writes.into(),
+            participants: Vec::new(),
+            before: None,
+            is_stamped: false,
+            yields: false,
+        })
     };
-    let lock = |what| Body::Read { txn, age, holds_locks, mode: LockMode::Shared, what };
+    let lock = |what| {
+        Operation::Read(Read {
+            txn,
+            age,
+            holds_locks,
+            claim: LockMode::Shared.into(),
+            what: what.into(),
+            manner: Manner::Wounding,
+            detail: Detail::default(),
+        })
+    };
     vec![
         ("read a row", read(get(&[&row])), READERS),
         ("scan the database", scan(&whole.start, whole.end.clone()), READERS),
-        ("list its locks", Body::Locks(whole.clone()), READERS),
+        ("list its locks", Operation::Locks { range: whole.clone(), lists_claims: false }, READERS),
         ("lock a row", lock(get(&[&row])), OWNERS),
         ("write a row", commit(&[&row]), OWNERS),
         ("scan past its end", scan(&row, prefix_end(&whole.end)), ADMIN),
@@ -73,10 +95,10 @@ fn requests(shop: &[u8]) -> Vec<(&'static str, Body, &'static [&'static str])> {
         ("write the map", commit(&[&map]), ADMIN),
         ("read a row and a user", read(get(&[&row, &user])), ADMIN),
         ("write a row and a user", commit(&[&row, &user]), ADMIN),
-        ("ask for a copy", Body::Copied(whole), ADMIN),
-        ("change the members", Body::Members(Members::default()), ADMIN),
-        ("move the leader", Body::Transfer { to: NodeId(1) }, ADMIN),
-        ("ask for the status", Body::Status, USERS),
+        ("ask for a copy", Operation::Copied(whole), ADMIN),
+        ("change the members", Operation::Members(Members::default()), ADMIN),
+        ("move the leader", Operation::Transfer { to: NodeId(1) }, ADMIN),
+        ("ask for the status", Operation::Status, USERS),
     ]
 }
 

@@ -11,11 +11,12 @@ pub mod relay;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::control::{ControlReply, ControlRequest, PeerReport};
-use proto::request::{Body, Reply, ReplyBody, Request};
+use proto::operation::{Call, Operation};
+use proto::request::{Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, NodeId};
 use rpc::links::QueueLimits;
 use rpc::{
-    Caller, ConnectionLimit, Faults, Handler, Hello, Links, LinksConfig, Security, Server,
+    Backend, Caller, ConnectionLimit, Faults, Hello, Links, LinksConfig, Security, Server,
     Versions, async_trait,
 };
 use std::collections::BTreeMap;
@@ -86,8 +87,8 @@ impl Drop for Hanging<'_> {
 }
 
 #[async_trait]
-impl Handler for Recorder {
-    async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error> {
+impl Backend for Recorder {
+    async fn serve(&self, request: Call, within: Option<Duration>) -> Result<Reply, Error> {
         *self.seen.within.lock() = within;
         match request.group {
             HANGS => {
@@ -149,13 +150,14 @@ pub const STALE: GroupId = GroupId(8);
 pub const SLOW: GroupId = GroupId(9);
 
 /// Creates a request to a group.
-pub fn request(group: GroupId) -> Request {
-    Request {
+pub fn request(group: GroupId) -> Call {
+    Call {
         group,
         generation: 0,
         ballot: None,
         deadline: Timestamp::from_micros(77),
-        body: Body::Status,
+        onward: None,
+        operation: Operation::Status,
     }
 }
 
@@ -232,9 +234,8 @@ impl Node {
             Links::new(plan.hello, security.clone(), handler.clone(), faults.clone(), plan.config);
         let listener = listen(plan.listen).await;
         let limit = ConnectionLimit::new(plan.connections_max);
-        let server =
-            Server::start_limited(listener, security, handler, links.clone(), limit.clone())
-                .expect("it has an address");
+        let server = Server::listen(listener, security, handler, links.clone(), limit.clone())
+            .expect("it has an address");
         Node { node, links, faults, seen, server, limit, gate }
     }
 

@@ -299,7 +299,7 @@ async fn read(
         HashPlacement { groups: 1, root_prefix: Key::new(), directory: |key| Some(key) };
     let placement = Arc::new(placement);
     loop {
-        let client = Client::over(port.clone(), port.clone(), placement.clone(), config.clone());
+        let client = Client::new(port.clone(), port.clone(), placement.clone(), config.clone());
         let began_ns = absolute.load(Ordering::Relaxed);
         if let Ok(snapshot) = client.snapshot(TimestampBound::Strong)
             && let Ok(Some(value)) = snapshot.get(&row).await

@@ -203,7 +203,7 @@ impl<'s> Run<'s> {
 
     fn client_with(&self, number: u32, placement: Arc<dyn Placement>) -> Client {
         let port = Arc::new(self.ports[number as usize].clone());
-        Client::over(port.clone(), port, placement, self.config(number))
+        Client::new(port.clone(), port, placement, self.config(number))
     }
 
     /// Waits in true time.

@@ -100,7 +100,7 @@ async fn connect(run: &Run<'_>, number: u32) -> Result<Arc<Database>, Halt> {
     let port =
         Arc::new(run.notebook.watch(&run.world.lock(), number, run.ports[number as usize].clone()));
     let client =
-        Client::over(port.clone(), port, Arc::new(SharedLayout::default()), run.config(number));
+        Client::new(port.clone(), port, Arc::new(SharedLayout::default()), run.config(number));
     let opened = Databases::simulated(client).open(MAIN).await;
     opened.map_err(|error| Halt::Broken(format!("c{number} cannot read the schema: {error}")))
 }

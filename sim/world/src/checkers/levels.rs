@@ -1,9 +1,7 @@
 //! E2, E4: servers reject a command that needs a newer format level until every data folder records
-//! that level. After that, they never reject the command as too new. X14: no node gets terms that
-//! its program cannot read.
+//! that level. After that, they never reject the command as too new.
 
 use crate::history::Violation;
-use proto::operation::Call;
 use proto::{Error, NodeId};
 
 /// A use of a feature that needs a newer level.
@@ -37,16 +35,6 @@ pub fn check(level: u32, uses: &[Use]) -> Result<(), Violation> {
         return Err(Violation::new("levels", rule, message));
     }
     Ok(())
-}
-
-/// Checks that a node whose program reads levels up to `program` can read the terms of a call.
-pub(crate) fn readable(node: NodeId, program: u32, call: &Call) -> Result<(), Violation> {
-    let operation = &call.operation;
-    if !operation.has_terms() || operation.level() <= program {
-        return Ok(());
-    }
-    let message = format!("{node} reads up to level {program}, and got the terms of {operation:?}");
-    Err(Violation::new("levels", "X14", message))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The scenario `keepers`: cluster time without Paxos, so that a run can have minutes of faults.
 //!
 //! An oracle stands for the root group. It changes the list as early as T12 permits. In every
-//! second run, the keepers steer as badly as T9 permits. Some runs begin at an earlier level.
+//! second run, the keepers steer as badly as T9 permits.
 
 use super::fleet::{Event, Fleet, SECOND, Wait};
 use crate::surroundings::Party;
@@ -11,7 +11,7 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::cluster::{Flaw, Keepers, LEVEL, RANGE_LEVEL, Stored, Trial};
+use truetime::cluster::{Flaw, Keepers, Stored, Trial};
 
 pub(super) const MS: u64 = SECOND / 1_000;
 const START_NS: u64 = 1_700_000_000 * SECOND;
@@ -137,13 +137,9 @@ impl Alone {
     /// Runs the faults, and then checks that the clock recovers.
     pub fn run(&mut self) -> Result<(), Finding> {
         let kinds = if self.fleet.rng.random_ratio(1, 3) { &FAULTS[..1] } else { &FAULTS };
-        self.fleet.level = if self.fleet.rng.random_ratio(1, 3) { LEVEL } else { RANGE_LEVEL };
         self.run_for(8 * SECOND)?;
         self.is_faulty = true;
         while self.elapsed_ns() < FAULTS_NS {
-            if self.fleet.rng.random_ratio(1, 20) {
-                self.fleet.level = RANGE_LEVEL;
-            }
             let fault = *kinds.choose(&mut self.fleet.rng).expect("not empty");
             self.inject(fault)?;
             let pause_ns = self.fleet.rng.random_range(SECOND..9 * SECOND);
@@ -294,7 +290,7 @@ impl Alone {
         let ((row, at), was_named) = (&self.row, self.fleet.keepers().number >= self.row.0.number);
         let (known, next) = self.fleet.with(leader, |time, local_ns| {
             time.committed(row, *at, local_ns);
-            (time.keepers().number, time.next_list(&self.voters, time.level, local_ns))
+            (time.keepers().number, time.next_list(&self.voters, local_ns))
         })?;
         if let Some(next) = next.filter(|next| next.number > row.number) {
             (self.row, self.changes) = ((next, now.interval.latest()), self.changes + 1);

@@ -9,8 +9,8 @@ use rand::RngExt;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::SeededRng;
 use truetime::cluster::{
-    ASK_ALL_AFTER, ASK_EVERY, Bounds, ClientTime, DRIFT_PPM, Keepers, RANGE_LEVEL, Report,
-    ServerTime, Stored, TICK_EVERY, Trial,
+    ASK_ALL_AFTER, ASK_EVERY, Bounds, ClientTime, DRIFT_PPM, Keepers, Report, ServerTime, Stored,
+    TICK_EVERY, Trial,
 };
 use truetime::{ClockError, Interval, Reading, Status, Timestamp};
 
@@ -96,8 +96,6 @@ pub(crate) struct Fleet {
     pub out: Vec<(Wait, Party, Event)>,
     pub rng: SeededRng,
     pub trial: Trial,
-    /// The level of the universe and of all folders.
-    pub level: u32,
     /// An oscillator may count as wrong until this time.
     distrusted_until_ns: u64,
     /// The highest `earliest` so far, which stands for true time (T14).
@@ -121,7 +119,6 @@ impl Fleet {
             out,
             rng,
             trial,
-            level: RANGE_LEVEL,
             distrusted_until_ns: 0,
             highest: Timestamp::MIN,
             breach: None,
@@ -287,8 +284,7 @@ impl Fleet {
         let server = self.servers.entry(node).or_default();
         server.time.get_or_insert_with(|| {
             let mut time = ServerTime::new(node.0, run, server.disk.clone(), self.trial, local_ns);
-            time.level = self.level;
-            time.start_after(server.after, local_ns);
+            time.start_after(server.after);
             time
         });
         self.tick(node);
@@ -347,9 +343,7 @@ impl Fleet {
         let wall_ns =
             (machine.hardware)(self.now_ns)[1].saturating_add_signed(machine.wall_step_ns);
         let servers = self.servers.keys().map(|node| (node.0, String::new())).collect();
-        let level = self.level;
         self.with(node, |time, local_ns| {
-            time.level = level;
             time.set_servers(servers);
             time.tick(wall_ns, local_ns);
         });

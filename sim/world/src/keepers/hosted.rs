@@ -94,7 +94,6 @@ impl World {
             stream(self.seed, 66),
             Trial { flaw: super::planted(), is_wild: false, is_hasty: self.surroundings.is_none() },
         );
-        fleet.level = self.options.level;
         let parties = Vec::from_iter(machines.iter().map(|(party, _)| *party));
         for (party, hardware) in machines {
             let hardware = hardware.unwrap_or_else(|| fleet.draw_hardware());
@@ -251,9 +250,8 @@ impl World {
             .iter()
             .map(|node| node.0)
             .collect();
-        let next = hosted
-            .fleet()
-            .with(leader, |time, local_ns| time.next_list(&voters, time.level, local_ns))??;
+        let next =
+            hosted.fleet().with(leader, |time, local_ns| time.next_list(&voters, local_ns))??;
         hosted.proposed.lock().push(next.clone());
         let port = self.port_with(self.node_ids(), self.nodes[&leader].clock.clone());
         let config = ClientConfig { operation_ms: 3_000, ..ClientConfig::of_cluster() };

@@ -67,10 +67,6 @@ impl Port {
 }
 
 impl Network for Port {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.port.accepts_terms(node)
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
         let answered = self.note(call.operation.clone());
         self.port.send(node, call).map(|answer| Some(answer?.inspect(answered))).boxed()

@@ -8,7 +8,7 @@ use crate::world::World;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
-use proto::level::UniverseLevel;
+use proto::level::{OLDEST, UniverseLevel};
 use proto::{Error, Key, NodeId, root_rows};
 use spanserver::{Input, Levels};
 use std::collections::BTreeSet;
@@ -57,7 +57,7 @@ impl World {
             return Err(Error::FailedPrecondition(message));
         }
         self.note(|| format!("{node} gets a program of level {program}"));
-        self.install(node, program);
+        self.node(node).levels.program = program;
         self.faults.buried.remove(&node);
         self.schedule(0, Action::Restart { node });
         Ok(())
@@ -124,7 +124,7 @@ impl Machines {
     pub async fn order(&self, node: NodeId, order: Order) -> Result<Levels, Error> {
         self.port.sleep(self.delay).await;
         let (sender, answer) = oneshot::channel();
-        self.port.outbox.push(Errand::Order(node, order, sender));
+        self.port.outbox.lock().push(Errand::Order(node, order, sender));
         let answer = answer.await.expect("the world answers every order");
         self.port.sleep(self.delay).await;
         answer
@@ -143,7 +143,7 @@ impl RaiseSteps for Machines {
             let record: UniverseLevel = serde_json::from_slice(&row).expect("as `allow` writes it");
             record.level
         };
-        async move { self.client.run(read).await.map(|(row, _)| row.map_or(1, level)) }.boxed()
+        async move { self.client.run(read).await.map(|(row, _)| row.map_or(OLDEST, level)) }.boxed()
     }
 
     fn reads(&self, node: NodeId) -> BoxFuture<'_, Result<u32, Error>> {

@@ -62,7 +62,7 @@ impl ClientPort {
                 Some(done)
             }
             Either::Right((_, work)) => {
-                self.outbox.push(Errand::Death);
+                self.outbox.lock().push(Errand::Death);
                 if death == Death::OfTheTask {
                     self.live();
                 }

@@ -139,10 +139,9 @@ impl Ranges {
         query: &Query,
         op: &mut Operation,
     ) -> Result<(), Error> {
-        let level = worker.options.level;
         let write = |op: &mut Operation, key: &Key, number| {
             let cell = Cell::number(txn.id(), number);
-            stamped::put(txn, key.clone(), &cell, level);
+            stamped::put(txn, key.clone(), &cell);
             op.writes.insert(key.clone(), cell);
         };
         let mode = *worker.one_of(&[LockMode::Shared, LockMode::Exclusive]);

@@ -31,7 +31,7 @@ pub async fn open(mut worker: Worker, workload: Arc<dyn Workload>, asked: Asked)
                 CellValue::List(_) => Cell::append(txn.id(), None),
                 CellValue::Number(number) => Cell::number(txn.id(), *number),
             };
-            stamped::put(&txn, key.clone(), &cell, worker.options.level);
+            stamped::put(&txn, key.clone(), &cell);
             op.writes.insert(key.clone(), cell);
         }
         // If the outcome is unknown, keep asking until it is known. Otherwise later reads could not

@@ -17,11 +17,11 @@ const MARK: u8 = b's';
 /// The length of a stamp in bytes, consisting of the `MARK` byte and the timestamp.
 const HEAD: usize = 9;
 
-/// Buffers a cell write in `txn`. If the universe's format `level` is 3 or higher, about half of
+/// Buffers a cell write in `txn`. About half of
 /// the cells get a stamp, which will hold the commit timestamp.
-pub(crate) fn put(txn: &ReadWrite, key: Key, cell: &Cell, level: u32) {
+pub(crate) fn put(txn: &ReadWrite, key: Key, cell: &Cell) {
     let sum = key.iter().fold(txn.id().seq, |sum, byte| sum + u64::from(*byte));
-    if level < 3 || sum.is_multiple_of(2) {
+    if sum.is_multiple_of(2) {
         return txn.put(key, cell.encode());
     }
     let value = [&[MARK][..], &[0; HEAD - 1], &cell.encode()].concat();

@@ -45,7 +45,7 @@ impl Validating {
             let row = worker.one_of(&self.rows).clone();
             let largest = op.reads.values().map(|cell| number(cell.as_ref())).max();
             let cell = Cell::number(txn.id(), largest.unwrap_or_default() + 1);
-            stamped::put(&txn, row.clone(), &cell, worker.options.level);
+            stamped::put(&txn, row.clone(), &cell);
             op.writes.insert(row, cell);
         }
         let ending = ending(txn.commit().await);

@@ -72,7 +72,7 @@ pub fn client(port: &ClientPort, options: &Options, number: u64, config: ClientC
         ms => Duration::from_millis(ms),
     };
     let config = ClientConfig { client: number + 1, retention, ..config };
-    Client::over(port.clone(), port, known(options), config)
+    Client::new(port.clone(), port, known(options), config)
 }
 
 /// A workload client.
@@ -232,7 +232,7 @@ impl Worker {
     ) -> Option<Result<Timestamp, Error>> {
         let mortality = self.options.mortality;
         let doomed = mortality > 0.0 && self.rng.random_bool(mortality);
-        let attempt = attempt(txn.clone(), plan, op.clone(), self.options.level);
+        let attempt = attempt(txn.clone(), plan, op.clone());
         if !doomed {
             return Some(attempt.await);
         }
@@ -367,7 +367,6 @@ async fn attempt(
     txn: ReadWrite,
     plan: &Plan,
     op: Arc<Mutex<Operation>>,
-    level: u32,
 ) -> Result<Timestamp, Error> {
     let mut values = Vec::new();
     if plan.one_by_one {
@@ -381,7 +380,7 @@ async fn attempt(
     let reads: Reads = plan.reads.iter().cloned().zip(cells).collect();
     let writes = (plan.write)(txn.id(), &reads).into_iter().map(|(key, value)| {
         let cell = Cell { writer: txn.id(), value };
-        stamped::put(&txn, key.clone(), &cell, level);
+        stamped::put(&txn, key.clone(), &cell);
         (key, cell)
     });
     {

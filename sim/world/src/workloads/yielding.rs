@@ -43,7 +43,7 @@ impl Yielding {
         for (row, value) in rows.iter().zip(txn.get_many(&rows, mode).await?) {
             let read = value.and_then(|value| stamped::decode(&value)).map(|(cell, _)| cell);
             let cell = Cell::number(txn.id(), number(read.as_ref()) + 1);
-            stamped::put(&txn, row.clone(), &cell, worker.options.level);
+            stamped::put(&txn, row.clone(), &cell);
             op.reads.insert(row.clone(), read);
             op.writes.insert(row.clone(), cell);
         }

@@ -2,11 +2,12 @@
 #![allow(dead_code)] // each test uses only a part of this module
 
 use proto::keys::Write;
-use proto::request::{Age, Body, Found, ReadAt, ReadSet, Reply, ReplyBody, Request};
+use proto::operation::{Call, Commit, Operation};
+use proto::request::{Age, Found, ReadAt, ReadSet, Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, NodeId, TxnId};
 use spanserver::runtime::execute;
 use spanserver::storage::{Durability, Engine, Memory};
-use spanserver::{Event, Message, Output, Persist, Pins, Places, Server, Settings, found};
+use spanserver::{Input, Message, Output, Persist, Pins, Places, Server, Settings, found};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use truetime::{Interval, Timestamp};
@@ -135,12 +136,12 @@ impl Cluster {
         Interval::new(at(self.us - 50), at(self.us + 50))
     }
 
-    pub fn step(&mut self, node: NodeId, events: Vec<Event>) {
+    pub fn step(&mut self, node: NodeId, events: Vec<Input>) {
         let now = self.now();
         let Some(server) = self.servers.get_mut(&node) else { return };
         self.steps += 1;
         let Output { apply, persist, send, reply, read, forget, chunks, wake_after } =
-            server.step(now, events);
+            server.advance(now, events).output;
         let engine = &self.engines[&node];
         engine.write(&apply, Durability::Buffered).expect("memory writes");
         self.wakes.insert(node, wake_after);
@@ -151,8 +152,8 @@ impl Cluster {
         }
         for (group, wanted) in chunks {
             let pins = self.pins.entry(node).or_default();
-            let event = pins.read(&self.engines[&node], group, wanted).expect("memory reads");
-            self.step(node, vec![event]);
+            let chunk = pins.read_chunk(&self.engines[&node], group, wanted).expect("memory reads");
+            self.step(node, vec![Input::ChunkRead(chunk)]);
         }
         if self.stuck == Some(node) {
             self.unsynced.extend(persist);
@@ -166,14 +167,14 @@ impl Cluster {
     fn sync(&mut self, node: NodeId, persist: impl IntoIterator<Item = Persist>) {
         for Persist { batch, ops } in persist {
             self.engines[&node].write(&ops, Durability::Synced).expect("memory writes");
-            self.step(node, vec![Event::Persisted { batch }]);
+            self.step(node, vec![Input::Persisted { batch }]);
         }
     }
 
     fn run(&mut self, node: NodeId, reads: Vec<(GroupId, ReadJob)>) {
         for (group, job) in reads {
             let found = execute(&self.engines[&node], group, &job).expect("memory reads");
-            self.step(node, vec![Event::ReadDone { group, tag: job.tag, found }]);
+            self.step(node, vec![Input::ReadDone { group, tag: job.tag, found }]);
         }
     }
 
@@ -223,7 +224,7 @@ impl Cluster {
                     let opened = server.open(message.group(), &self.settings, &self.engines[&to]);
                     opened.expect("memory reads");
                 }
-                self.step(to, vec![Event::Message { from, message }]);
+                self.step(to, vec![Input::Envelope(from, message.into())]);
             }
             for node in self.servers.keys().copied().collect::<Vec<_>>() {
                 if self.now().after(self.wakes[&node]) {
@@ -254,12 +255,13 @@ impl Cluster {
     }
 
     /// Sends a request to a server; the reply is stored in `answers`.
-    pub fn ask(&mut self, node: NodeId, group: GroupId, body: Body) -> RequestId {
+    pub fn ask(&mut self, node: NodeId, group: GroupId, body: Operation) -> RequestId {
         self.requests += 1;
         let id = RequestId(self.requests);
         let deadline = Timestamp::from_micros(self.us + 5_000_000);
-        let request = Request { group, generation: 0, ballot: None, deadline, body };
-        self.step(node, vec![Event::Request { id, request }]);
+        let call =
+            Call { group, generation: 0, ballot: None, deadline, onward: None, operation: body };
+        self.step(node, vec![Input::Call(id, call)]);
         id
     }
 
@@ -267,7 +269,7 @@ impl Cluster {
     /// abort. Returns whether the request succeeds within 30 ms.
     pub fn resolve(&mut self, group: GroupId) -> bool {
         let node = self.leader(group).expect("the group has a leader");
-        let body = Body::Resolve { txn: TxnId { client: 1, seq: self.us } };
+        let body = Operation::Resolve { txn: TxnId { client: 1, seq: self.us }, cancels: false };
         let id = self.ask(node, group, body);
         self.pass(30);
         matches!(self.answers.get(&id), Some(Ok(_)))
@@ -283,26 +285,35 @@ impl Cluster {
         let value = Some(Key::copy_from_slice(value));
         let write = Write { key: Key::copy_from_slice(key.as_bytes()), value };
         let age = Age { start: self.now().latest(), first: txn };
-        let body = Body::Commit {
+        let body = Operation::Commit(Commit {
             txn,
             age,
             holds_locks: false,
-            writes: vec![write],
+            writes: vec![write].into(),
             participants: Vec::new(),
             before: None,
-        };
+            is_stamped: false,
+            yields: false,
+        });
         self.ask_leader(group, body)
     }
 
     /// Sends a request to a group's leader under its ballot; the reply is stored in `answers`.
-    pub fn ask_leader(&mut self, group: GroupId, body: Body) -> RequestId {
+    pub fn ask_leader(&mut self, group: GroupId, body: Operation) -> RequestId {
         let node = self.leader(group).expect("the group has a leader");
         let ballot = self.ballot(node, group);
         self.requests += 1;
         let id = RequestId(self.requests);
         let deadline = Timestamp::from_micros(self.us + 5_000_000);
-        let request = Request { group, generation: 0, ballot: Some(ballot), deadline, body };
-        self.step(node, vec![Event::Request { id, request }]);
+        let call = Call {
+            group,
+            generation: 0,
+            ballot: Some(ballot),
+            deadline,
+            onward: None,
+            operation: body,
+        };
+        self.step(node, vec![Input::Call(id, call)]);
         id
     }
 
@@ -323,7 +334,7 @@ impl Cluster {
     /// Reads one key at a timestamp from a server.
     pub fn read(&mut self, node: NodeId, group: GroupId, key: &str, at: ReadAt) -> RequestId {
         let what = ReadSet::Keys(vec![Key::copy_from_slice(key.as_bytes())]);
-        self.ask(node, group, Body::Snapshot { at, what })
+        self.ask(node, group, Operation::Snapshot { at, what: what.into() })
     }
 
     /// Returns the reply to a request of [`read`](Self::read): the timestamp and the value.

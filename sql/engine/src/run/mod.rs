@@ -135,8 +135,6 @@ pub struct Run {
     pace: pace::Pace,
     /// The rows that scans have read, if the settings limit them.
     scanned: AtomicUsize,
-    /// The number of spans that have been locked in each table, by the table's id.
-    locked: Mutex<BTreeMap<u32, usize>>,
     pub(crate) figures: Mutex<BTreeMap<usize, Figures>>,
 }
 
@@ -198,7 +196,6 @@ impl Run {
             has_deferred_error: AtomicBool::new(false),
             pace: pace::Pace::default(),
             scanned: AtomicUsize::new(0),
-            locked: Mutex::default(),
             figures: Mutex::default(),
         })
     }

@@ -37,9 +37,6 @@ const KEY_BYTES: usize = 24;
 const REQUEST_ROWS: usize = 64;
 /// A scan compares itself with its estimate once in so many rows (K3).
 const REPORT_ROWS: usize = 1_024;
-/// After a statement has locked this many spans of a table, it locks the whole table if the
-/// servers are below level 7. They lack Z5, and refuse more than 100,000 locks.
-const LOCKS_TO_ESCALATE: usize = 20_000;
 /// The pages of a long scan at a snapshot hold this many batches.
 const BATCHES_PER_PAGE: usize = 4;
 /// If interleaved rows have filled a page, the next one holds a batch divided by this number.
@@ -393,7 +390,7 @@ impl<'r> Cursor<'r> {
             reduction: self.reduction.clone(),
         };
         let need = scan.need_of_ranges(source.path());
-        Box::pin(async move { source.request(count, run.host.read(&read, need)).await })
+        Box::pin(async move { source.request(run.host.read(&read, need)).await })
     }
 
     fn start_at(&mut self, start: &Key) {
@@ -502,7 +499,7 @@ impl<'r> Source<'r> {
     async fn get(&self, path: &Path, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
         let need = self.scan.need_of_keys(path);
         let need = if has_fault(plants::KEYS_SHARED) { Claim::SHARED.into() } else { need };
-        self.request(keys.len(), self.run.host.get(keys, need)).await
+        self.request(self.run.host.get(keys, need)).await
     }
 
     /// Whether the ranges have fewer than `rows` keys.
@@ -513,25 +510,13 @@ impl<'r> Source<'r> {
         }
         let read = RangeRead { locks_page: true, ..RangeRead::new(ranges, rows as u32) };
         let need = self.scan.need_of_ranges(self.path());
-        Ok(self.request(count, self.run.host.read(&read, need)).await?.resume.is_none())
+        Ok(self.request(self.run.host.read(&read, need)).await?.resume.is_none())
     }
 
-    /// Waits for a request that names this many spans.
-    async fn request<T>(&self, spans: usize, answer: impl Future<Output = Result<T>>) -> Result<T> {
-        let Run { host, inputs, locked, .. } = self.run;
+    /// Waits for a request.
+    async fn request<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {
+        let Run { host, inputs, .. } = self.run;
         let started = inputs.is_measured.then(|| host.elapsed());
-        let table = &self.scan.table;
-        let escalates = host.is_locking() && self.node.estimate.whole_scans == 0 && {
-            let mut locked = locked.lock();
-            let count = locked.entry(table.id()).or_default();
-            *count += spans;
-            (*count - spans..*count).contains(&LOCKS_TO_ESCALATE)
-        };
-        if escalates && host.limits_locks() {
-            for path in [self.path(), table.path()] {
-                host.lock(&path.range(), self.scan.need_of_keys(path)).await?;
-            }
-        }
         let answer = answer.await;
         self.run.record(self.node, |figures| {
             figures.requests += 1;

@@ -55,10 +55,6 @@ struct Mortal {
 }
 
 impl Network for Mortal {
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        self.inner.accepts_terms(node)
-    }
-
     fn send(&self, node: NodeId, call: Call) -> Sent {
         let life = self.life.clone();
         if life.commits_left.load(Ordering::SeqCst) == 0 {

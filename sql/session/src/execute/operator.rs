@@ -265,9 +265,6 @@ async fn create(database: &Database, wanted: &Schedule) -> Result<ResultSet> {
         ));
     }
     let client = &database.client;
-    // A user who may not read the schedules must not raise the level either.
-    client.snapshot(TimestampBound::Strong)?.scan_all(&schedule::range()).await?;
-    database.databases.raise(schedule::LEVEL).await?;
     let new = &Schedule { id: client.unique(), created: client.now()?.latest(), ..wanted.clone() };
     let write = |txn: ReadWrite| async move {
         let others = txn.scan_all(&schedule::range(), LockMode::Exclusive).await?;

@@ -188,10 +188,6 @@ impl Host for Transactional {
         matches!(self.reader, Reader::ReadWrite(..))
     }
 
-    fn limits_locks(&self) -> bool {
-        matches!(&self.reader, Reader::ReadWrite(txn, _) if !txn.can_try())
-    }
-
     fn groups(&self, range: &KeyRange) -> Vec<GroupId> {
         self.reader.pieces_of(range).into_iter().map(|(group, _)| group).collect()
     }

@@ -5,6 +5,7 @@
 mod samples;
 
 use crate::fake_groups::{assert_answers, groups, run_script};
+use proto::codec;
 use samples::Words;
 use sql::catalog::Phase;
 use sql::catalog::v1::Descriptor;

@@ -85,7 +85,7 @@ pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<String
         let (clock, placement) = groups.clock_and_placement();
         let client = clients.fetch_add(1, Ordering::Relaxed);
         let config = ClientConfig { client, ..ClientConfig::default() };
-        Client::over(wrap(groups.network()), clock, Arc::new(placement), config)
+        Client::new(wrap(groups.network()), clock, Arc::new(placement), config)
     };
     for seed in seeds {
         let report = match schemas::run(database.databases(), &connect, seed).await {

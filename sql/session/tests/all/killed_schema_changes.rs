@@ -65,10 +65,6 @@ impl Network for FakeNetwork {
 
     fn post(&self, _: NodeId, _: Call) {}
 
-    fn accepts_terms(&self, _: NodeId) -> bool {
-        false
-    }
-
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]
     }
@@ -96,7 +92,7 @@ async fn start(groups: &Arc<Groups>, id: u64) -> (Arc<Database>, Arc<Process>) {
         has_scanned: AtomicBool::new(false),
     });
     let (clock, placement) = groups.clock_and_placement();
-    let client = Client::over(
+    let client = Client::new(
         Arc::new(FakeNetwork(groups.clone(), process.clone())),
         Arc::new(HurriedClock(clock)),
         Arc::new(placement),

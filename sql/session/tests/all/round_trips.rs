@@ -41,10 +41,6 @@ impl Network for Chained {
 
     fn post(&self, _: NodeId, _: Call) {}
 
-    fn accepts_terms(&self, _: NodeId) -> bool {
-        false
-    }
-
     fn nodes(&self) -> Vec<NodeId> {
         self.groups.nodes()
     }
@@ -55,7 +51,7 @@ async fn database() -> (Arc<Database>, Arc<AtomicU32>) {
     let (clock, placement) = groups.clock_and_placement();
     let length = Arc::<AtomicU32>::default();
     let network = Arc::new(Chained { groups: groups.network(), length: length.clone() });
-    let client = Client::over(network, clock, Arc::new(placement), ClientConfig::default());
+    let client = Client::new(network, clock, Arc::new(placement), ClientConfig::default());
     let database = Database::open(client).await.expect("opens");
     run_script(&mut database.session(), SCHEMA).await;
     (database, length)

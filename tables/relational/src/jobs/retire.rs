@@ -17,8 +17,7 @@ pub(super) async fn retire(schema: &Schema, owner: u32, id: u32) -> Result<bool>
     let (client, marker) = (schema.client(), &retired::marker(table));
     // The one row of a table without key columns lies before the marker.
     let keyed = KeyRange { start: [table, &[1]].concat().into(), ..KeyRange::prefix(table) };
-    if !pages::is_large(client, keyed).await? || schema.raise(proto::staging::LEVEL).await.is_err()
-    {
+    if !pages::is_large(client, keyed).await? || schema.raise(proto::level::OLDEST).await.is_err() {
         return Ok(false);
     }
     let mark = |txn: ReadWrite| async move {

@@ -252,14 +252,6 @@ impl Schema {
         statements.iter().any(Change::is_vector_index) && self.raise(LEVEL_8).await.is_err()
     }
 
-    /// Raises the level for a large commit. With older servers, its portions have no records (Z21).
-    pub(crate) async fn allow_staging(&self) -> Result<()> {
-        match self.raise(proto::staging::RECORDS_LEVEL).await {
-            Ok(()) => Ok(()),
-            Err(_) => self.raise(proto::staging::LEVEL).await,
-        }
-    }
-
     /// Returns the compiler for schema expressions.
     pub fn formulas(&self) -> &dyn Formulas {
         &*self.settings.formulas

@@ -183,10 +183,6 @@ impl SchemaHook for Commit {
     fn bind<'a>(&'a self, txn: &'a ReadWrite, _: bool) -> BoxFuture<'a, Result<(), proto::Error>> {
         Box::pin(async move { self.write(txn).await.map_err(of_kernel) })
     }
-
-    fn allow_staging(&self) -> BoxFuture<'_, Result<(), proto::Error>> {
-        Box::pin(async move { self.schema.allow_staging().await.map_err(of_kernel) })
-    }
 }
 
 /// Keeps the gate closed while a commit that was given up can still take effect.

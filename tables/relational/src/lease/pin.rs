@@ -392,10 +392,6 @@ impl SchemaHook for SchemaPin {
     ) -> BoxFuture<'a, Result<(), proto::Error>> {
         Box::pin(async move { self.bind_now(txn, is_large).await.map_err(of_kernel) })
     }
-
-    fn allow_staging(&self) -> BoxFuture<'_, Result<(), proto::Error>> {
-        Box::pin(async move { self.schema.allow_staging().await.map_err(of_kernel) })
-    }
 }
 
 pub(super) fn of_kernel(error: Error) -> proto::Error {

@@ -7,7 +7,7 @@ use super::{Router, Served};
 use futures::future::{self, BoxFuture, Either};
 use proto::operation::{Call, Operation};
 use proto::request::{Reply, ReplyBody};
-use proto::{Error, GroupId, NodeId, staging};
+use proto::{Error, GroupId, NodeId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -55,9 +55,7 @@ impl Router {
     ) -> Option<()> {
         let now = self.clock.now().ok()?.latest();
         let is_silent = || self.is_silent(leader, now);
-        let can_relay =
-            self.transport.accepts_terms(relay) && self.transport.level(relay) >= staging::LEVEL;
-        if !is_silent() || !can_relay || self.transport.local() == Some(relay) {
+        if !is_silent() || self.transport.local() == Some(relay) {
             return None;
         }
         let (deadline, operation) = (now.plus(self.time_to_answer(0)), Operation::Status);
@@ -108,7 +106,7 @@ impl Router {
             if matches!(answer, None | Some(Err(Error::NotLeader { hint: None }))) {
                 self.detours.lock().relays.remove(&node);
             }
-            Some(answer?.map(Some))
+            answer
         })
     }
 }

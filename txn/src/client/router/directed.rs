@@ -57,7 +57,7 @@ impl Router {
             let (choices, mut refusal) = (self.chosen(group, direction), None);
             for nodes in &choices {
                 match self.ask_among(group, &operation, nodes, give_up).await? {
-                    Ok(reply) => return Ok(Some(reply)),
+                    Ok(reply) => return Ok(reply),
                     Err(unserved) => refusal = unserved.refusal.or(refusal),
                 }
             }
@@ -65,10 +65,9 @@ impl Router {
                 return self.call_replicas(group, operation, strong_at, limits).await;
             }
             match refusal.map(|refusal| *refusal) {
-                // The caller falls back to a request that older servers support.
-                Some(answer @ (Ok(None) | Err(Error::FailedPrecondition(_)))) => return answer,
+                Some(error @ Error::FailedPrecondition(_)) => return Err(error),
                 // The caller retries without a pause, so give a lagging replica time here.
-                Some(Err(moved @ Error::Moved { .. })) => {
+                Some(moved @ Error::Moved { .. }) => {
                     self.clock.sleep(PAUSE).await;
                     return Err(moved);
                 }

@@ -140,7 +140,7 @@ impl Router {
             onward: None,
             operation: Operation::Status,
         };
-        let reply = self.attempt(node, call, deadline.since(sent)).await?.ok()??;
+        let reply = self.attempt(node, call, deadline.since(sent)).await?.ok()?;
         self.measure(node, sent, &reply);
         match reply.body {
             ReplyBody::Status(status) => Some((status, self.clock.now().ok()?.latest())),

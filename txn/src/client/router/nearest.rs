@@ -18,7 +18,7 @@
 use super::{Leader, Limits, Router, Served};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture, Either};
-use proto::operation::{Call, Operation, unsupported};
+use proto::operation::{Call, Operation};
 use proto::request::Reply;
 use proto::{Ballot, Error, GroupId, NodeId};
 use std::collections::VecDeque;
@@ -52,14 +52,14 @@ struct HedgedRead<'a> {
     asked: Vec<Asked>,
     calls: Vec<BoxFuture<'a, Answer>>,
     hedges: u32,
-    refusal: Option<Box<Served>>,
+    refusal: Option<Box<Error>>,
 }
 
 /// A request that none of the asked replicas has served.
 pub(super) struct Unserved {
     operation: Operation,
-    /// The last answer of one of them.
-    pub refusal: Option<Box<Served>>,
+    /// The last refusal of one of them.
+    pub refusal: Option<Box<Error>>,
 }
 
 impl Router {
@@ -76,12 +76,12 @@ impl Router {
         at: Timestamp,
         limits: Limits,
     ) -> Result<Reply, Error> {
-        self.call_replicas(group, operation, Some(at), limits).await?.ok_or_else(unsupported)
+        self.call_replicas(group, operation, Some(at), limits).await
     }
 
     /// Tries a group's nearest replica first, then the others, and at last the leader. Use this only
     /// for requests that any replica can serve and that are safe to resend. `strong_at` is the
-    /// timestamp of a strong read. Skips replicas that are too old for the terms.
+    /// timestamp of a strong read.
     pub(crate) fn call_replicas(
         &self,
         group: GroupId,
@@ -126,7 +126,7 @@ impl Router {
                 Either::Right((found, _)) => found,
             };
         match found? {
-            Ok(reply) => Ok(Some(reply)),
+            Ok(reply) => Ok(reply),
             Err(Unserved { operation, .. }) => {
                 self.call_within(group, operation, None, limits).await
             }
@@ -204,9 +204,7 @@ impl<'a> HedgedRead<'a> {
                 }
             };
             match answer {
-                // The node is too old for the terms, but still serves others.
-                Some(Ok(None)) => self.refusal = Some(Box::new(Ok(None))),
-                Some(Ok(Some(reply))) => {
+                Some(Ok(reply)) => {
                     // Ignore a clock error while recording the round trip, because the reply is
                     // valid anyway.
                     let _ = self.learn(node, Some(&reply));
@@ -230,7 +228,7 @@ impl<'a> HedgedRead<'a> {
                 Some(Err(error)) if is_elsewhere(&error) => {
                     let now = self.router.clock.now()?.latest();
                     self.router.distances.lock().refused(self.group, node, now);
-                    self.refusal = Some(Box::new(Err(error)));
+                    self.refusal = Some(Box::new(error));
                 }
                 Some(Err(error)) => return Err(error),
                 None => {

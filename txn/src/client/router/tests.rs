@@ -1,10 +1,12 @@
 //! Tests with scripted nodes. The clock of the client advances only when the client sleeps.
 
-use crate::client::{Client, ClientClock, ClientConfig, HashPlacement, Transport};
+use crate::client::network::{Network, Sent};
+use crate::client::{Client, ClientClock, ClientConfig, HashPlacement};
 use futures::FutureExt;
 use futures::executor::block_on;
 use futures::future::BoxFuture;
-use proto::request::{Body, Members, Outcome, Reply, ReplyBody, Request};
+use proto::operation::{Call, Operation};
+use proto::request::{Members, Outcome, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, GroupId, Key, NodeId};
 use std::sync::Arc;
@@ -15,7 +17,7 @@ use truetime::{Interval, Timestamp};
 const GROUP: GroupId = GroupId(1);
 
 /// A node's reply at a given time in microseconds, or `None` if it does not reply.
-type Script = fn(u64, NodeId, &Body) -> Option<Result<ReplyBody, Error>>;
+type Script = fn(u64, NodeId, &Operation) -> Option<Result<ReplyBody, Error>>;
 
 struct World {
     now_us: AtomicU64,
@@ -45,18 +47,18 @@ impl World {
     }
 }
 
-impl Transport for World {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        match (self.script)(self.now_us.load(Ordering::Relaxed), node, &request.body) {
+impl Network for World {
+    fn send(&self, node: NodeId, request: Call) -> Sent {
+        match (self.script)(self.now_us.load(Ordering::Relaxed), node, &request.operation) {
             None => futures::future::pending().boxed(),
             Some(answer) => {
                 let reply = answer.map(|body| Reply { ballot: Ballot::default(), body });
-                futures::future::ready(reply).boxed()
+                futures::future::ready(Some(reply)).boxed()
             }
         }
     }
 
-    fn cast(&self, _: NodeId, _: Request) {}
+    fn post(&self, _: NodeId, _: Call) {}
 
     fn nodes(&self) -> Vec<NodeId> {
         (1..=3).map(NodeId).collect()
@@ -95,7 +97,7 @@ fn timeless(whose: &str) -> Error {
 
 fn ask(script: Script) -> Error {
     let (client, world) = World::client(script, 0..0);
-    let error = block_on(client.router().ask(GROUP, Body::Status)).expect_err("no leader");
+    let error = block_on(client.router().call(GROUP, Operation::Status)).expect_err("no leader");
     assert!(world.now_us.load(Ordering::Relaxed) >= 11_000_000, "retried for ten seconds");
     error
 }
@@ -140,7 +142,7 @@ fn a_group_is_found_where_nobody_thought_it_was() {
             },
             0..0,
         );
-        block_on(client.router().ask(GROUP, Body::Status)).expect("n3 leads");
+        block_on(client.router().call(GROUP, Operation::Status)).expect("n3 leads");
     }
 }
 
@@ -156,7 +158,7 @@ fn a_commit_without_time_is_asked_for_until_its_outcome_is_known() {
     let (client, _) = World::client(
         |now_us, _, body| match (now_us, body) {
             (..30_000_000, _) => Some(Err(timeless("its"))),
-            (_, Body::Resolve { .. }) => {
+            (_, Operation::Resolve { .. }) => {
                 let at = Timestamp::from_micros(7);
                 Some(Ok(ReplyBody::Outcome(Outcome::Committed(at))))
             }
@@ -174,7 +176,7 @@ fn a_commit_without_time_is_asked_for_until_its_outcome_is_known() {
     // The client loses its clock bound during the commit, and gets it back.
     let (client, _) = World::client(
         |_, _, body| match body {
-            Body::Resolve { .. } => Some(Ok(ReplyBody::Outcome(Outcome::Aborted))),
+            Operation::Resolve { .. } => Some(Ok(ReplyBody::Outcome(Outcome::Aborted))),
             _ => Some(Err(Error::NotLeader { hint: None })),
         },
         1_500_000..4_000_000,
@@ -211,7 +213,7 @@ fn news_of_moves_shows_which_node_is_silent() {
     let router = client.router();
     let ask = || {
         let answer =
-            block_on(router.call_replicas(GROUP, Body::Status.into(), None, router.limits()));
+            block_on(router.call_replicas(GROUP, Operation::Status, None, router.limits()));
         assert!(matches!(answer, Err(Error::Moved { fragment: Some(_) })), "{answer:?}");
         world.now_us.load(Ordering::Relaxed)
     };

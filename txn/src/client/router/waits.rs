@@ -45,7 +45,7 @@ impl Router {
             )
             .await
             {
-                Either::Left((Some(Ok(Some(_))), _)) => Some(question),
+                Either::Left((Some(Ok(_)), _)) => Some(question),
                 _ => None,
             }
         })

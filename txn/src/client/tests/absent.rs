@@ -4,17 +4,17 @@
 use super::world::World;
 use crate::client::{Client, ReadWrite};
 use bytes::Bytes;
-use proto::request::Body;
+use proto::operation::{Commit, Operation, Prepare};
 use proto::{Error, GroupId, Key};
 
 /// The requests that lock or write, with their groups.
 fn asked(world: &World) -> Vec<(GroupId, &'static str)> {
-    let kind = |body: Body| match body {
-        Body::Read { .. } => Some("read"),
-        Body::Prepare { .. } => Some("prepare"),
-        Body::Commit { .. } => Some("commit"),
-        Body::PrepareIfAbsent { .. } => Some("prepare if absent"),
-        Body::CommitIfAbsent { .. } => Some("commit if absent"),
+    let kind = |body: Operation| match body {
+        Operation::Read(_) => Some("read"),
+        Operation::Prepare(Prepare { writes, .. }) if writes.absent.is_empty() => Some("prepare"),
+        Operation::Commit(Commit { writes, .. }) if writes.absent.is_empty() => Some("commit"),
+        Operation::Prepare(_) => Some("prepare if absent"),
+        Operation::Commit(_) => Some("commit if absent"),
         _ => None,
     };
     let arrived = world.arrivals().into_iter();
@@ -78,10 +78,10 @@ fn a_key_stays_new_whatever_is_written_to_it() {
     let client = client(&world);
     let key = world.key(1, 0);
     let other = world.key(1, 1);
-    let body = |world: &World| {
+    let absent = |world: &World| {
         let commits = world.arrivals().into_iter().map(|(_, _, body)| body);
-        let mut commits = commits.filter(|body| !matches!(body, Body::Rollback { .. }));
-        commits.next_back().expect("a request").split_absent().expect("valid")
+        let mut commits = commits.filter(|body| !matches!(body, Operation::Rollback { .. }));
+        commits.next_back().expect("a request").writes().expect("a commit").check().expect("valid")
     };
     let txn = client.begin().expect("a clock");
     let keys = [key.clone()];
@@ -94,7 +94,7 @@ fn a_key_stays_new_whatever_is_written_to_it() {
         txn.put(first, Bytes::new());
         txn.commit().await.expect("commits");
     });
-    assert_eq!(body(&world).1, [key]);
+    assert_eq!(absent(&world), [key]);
 
     // A rollback to a savepoint also undoes the assumption that the key has no row.
     let txn = client.begin().expect("a clock");
@@ -107,7 +107,7 @@ fn a_key_stays_new_whatever_is_written_to_it() {
         txn.put(other, Bytes::new());
         txn.commit().await.expect("commits");
     });
-    assert!(body(&world).1.is_empty());
+    assert!(absent(&world).is_empty());
 }
 
 #[test]

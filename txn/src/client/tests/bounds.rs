@@ -5,7 +5,8 @@ use crate::client::{Client, ClientClock, SessionToken, Snapshot, TimestampBound}
 use bytes::Bytes;
 use futures::future::join_all;
 use proto::keys::key_after;
-use proto::request::{Body, ReadAt};
+use proto::operation::Operation;
+use proto::request::ReadAt;
 use proto::{Error, Key, KeyRange, NodeId};
 use std::time::Duration;
 use truetime::Timestamp;
@@ -24,10 +25,10 @@ fn far(world: &World, node: u32, distance: Duration) {
 
 /// The snapshot and safe-time requests that have arrived: node, group and kind.
 fn asked(world: &World) -> Vec<(u32, u32, &'static str)> {
-    let kind = |body: &Body| match body {
-        Body::Snapshot { at: ReadAt::Exactly(_), .. } => Some("at"),
-        Body::Snapshot { at: ReadAt::Newest { .. }, .. } => Some("newest"),
-        Body::SafeTime { .. } => Some("safe"),
+    let kind = |body: &Operation| match body {
+        Operation::Snapshot { at: ReadAt::Exactly(_), .. } => Some("at"),
+        Operation::Snapshot { at: ReadAt::Newest { .. }, .. } => Some("newest"),
+        Operation::SafeTime { .. } => Some("safe"),
         _ => None,
     };
     let arrivals = world.arrivals().into_iter();
@@ -155,7 +156,7 @@ fn an_open_bound_is_fixed_once() {
         .arrivals()
         .into_iter()
         .filter_map(|(_, _, body)| match body {
-            Body::Snapshot { at: ReadAt::Exactly(at), .. } => Some(at),
+            Operation::Snapshot { at: ReadAt::Exactly(at), .. } => Some(at),
             _ => None,
         })
         .collect();

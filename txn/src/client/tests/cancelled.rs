@@ -4,7 +4,8 @@
 use super::world::{EPSILON_US, World};
 use crate::client::{Client, ReadWrite, TimestampBound, TransactionOptions};
 use bytes::Bytes;
-use proto::request::{Body, LockMode, Outcome};
+use proto::operation::Operation;
+use proto::request::{LockMode, Outcome};
 use proto::{Error, GroupId, Key, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -117,7 +118,10 @@ fn an_abort_frees_the_locks_of_a_participant_that_the_coordinator_does_not_know(
         let txn = client.begin()?;
         txn.get(&read).await?;
         txn.put(written, Bytes::from_static(b"new"));
-        client.router().ask(GroupId(2), Body::Resolve { txn: txn.id() }).await?;
+        client
+            .router()
+            .call(GroupId(2), Operation::Resolve { txn: txn.id(), cancels: false })
+            .await?;
         inner.0.lock().network.drops_prepares = true;
         txn.commit().await
     });
@@ -176,7 +180,7 @@ fn a_deadline_ends_reads_commits_and_attempts() {
     assert!(commit.as_ref().is_err_and(late), "{commit:?}");
     world.pass(5 * MS);
     assert_eq!((holders(&world), versions(&world, 1)), (0, 0));
-    let commits = |(_, _, body): &(_, _, Body)| matches!(body, Body::Commit { .. });
+    let commits = |(_, _, body): &(_, _, Operation)| matches!(body, Operation::Commit(_));
     assert!(!world.arrivals().iter().any(commits), "a commit was sent");
 
     // If the deadline passes during a commit, the client stops waiting, and the coordinator decides

@@ -4,8 +4,10 @@
 
 use super::world::{Answer, EPSILON_US};
 use proto::keys::{Span, Value, Write};
-use proto::request::{Body, Found, LockMode, Outcome, ReadAt, ReadSet};
-use proto::request::{Receipt, Reply, ReplyBody, Request};
+use proto::operation::{self, Selection};
+use proto::operation::{Call, Operation, Prepare, Read};
+use proto::request::{Found, LockMode, Outcome, ReadAt, ReadSet};
+use proto::request::{Receipt, Reply, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, Key, NodeId, Page, TxnId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +29,13 @@ pub struct Answered {
 /// A transaction's writes in one group, their stamps, and the keys that must have no rows.
 #[derive(Clone, Default)]
 struct Writes(Vec<Write>, Vec<Stamps>, Vec<Key>);
+
+impl Writes {
+    fn of(writes: operation::Writes) -> Writes {
+        let absent = writes.check().expect("the client names its writes");
+        Writes(writes.rows, writes.stamps, absent)
+    }
+}
 
 impl Writes {
     fn spans(&self) -> Vec<(Span, LockMode)> {
@@ -244,7 +253,7 @@ impl Groups {
         &mut self,
         now_us: u64,
         node: NodeId,
-        request: Request,
+        request: Call,
         answer: Option<Answer>,
     ) -> Answers {
         let mut answers = self.give_up_silent(now_us);
@@ -272,10 +281,10 @@ impl Groups {
         &mut self,
         now_us: u64,
         node: NodeId,
-        request: Request,
+        request: Call,
         answer: Option<Answer>,
     ) -> Answers {
-        let Request { group: id, ballot, body, deadline, .. } = request;
+        let Call { group: id, ballot, operation: body, deadline, .. } = request;
         let group = self.all.get_mut(&id).expect("a known group");
         let current = ballot == Some(group.ballot());
         let reply = |body| Ok(Reply { ballot: group.ballot(), body });
@@ -284,13 +293,11 @@ impl Groups {
             None => Vec::new(),
         };
         let now = Timestamp::from_micros(now_us);
-        let (body, absent) = body.split_absent().expect("the client names its writes");
-        let (body, stamps) = body.split_stamps().expect("the client checks its stamps");
         if now.minus_micros(EPSILON_US) > deadline {
             return to(Err(Error::DeadlineExceeded("the request arrived late".into())), 0);
         }
         match body {
-            Body::Snapshot { at, what } => {
+            Operation::Snapshot { at, what: Selection::Plain(what) } => {
                 let Some(behind_us) = group.replicas.get(&node) else {
                     return to(Err(Error::NotLeader { hint: Some(group.leader) }), 0);
                 };
@@ -302,12 +309,14 @@ impl Groups {
                 let found = group.find(at, &what, |_| true);
                 to(reply(ReplyBody::Snapshot { at, found }), at.since(safe).as_micros() as u64)
             }
-            Body::SafeTime { .. } => match group.replicas.get(&node) {
+            Operation::SafeTime { .. } => match group.replicas.get(&node) {
                 Some(behind_us) => to(reply(ReplyBody::SafeTime(now.minus_micros(*behind_us))), 0),
                 None => to(Err(Error::NotLeader { hint: Some(group.leader) }), 0),
             },
             _ if node != group.leader => to(Err(Error::NotLeader { hint: Some(group.leader) }), 0),
-            Body::Read { txn, holds_locks, mode, what, .. } => {
+            Operation::Read(Read {
+                txn, holds_locks, claim, what: Selection::Plain(what), ..
+            }) => {
                 let spans = match &what {
                     ReadSet::Keys(keys) => keys.iter().cloned().map(Span::Key).collect(),
                     ReadSet::Range { range, .. }
@@ -317,7 +326,7 @@ impl Groups {
                     }
                     ReadSet::Cuts { .. } => Vec::new(),
                 };
-                let spans = spans.into_iter().map(|span| (span, mode)).collect();
+                let spans = spans.into_iter().map(|span| (span, claim.mode())).collect();
                 let locked = group.lock(now_us, txn, holds_locks.then_some(current), spans);
                 let found = locked.map(|()| group.find(Timestamp::MAX, &what, |_| true));
                 let ballot = group.ballot();
@@ -329,22 +338,22 @@ impl Groups {
                     0,
                 )
             }
-            Body::KeepAlive { txn } => {
+            Operation::KeepAlive { txn, .. } => {
                 let kept = group.lock(now_us, txn, Some(current), Vec::new());
                 to(kept.and_then(|()| reply_of(group, ReplyBody::Done)), 0)
             }
-            Body::Rollback { txn } => {
+            Operation::Rollback { txn } => {
                 let free = |txn: &Txn| txn.prepared.is_none();
                 if group.txns.get(&txn).is_some_and(free) && !group.commits.contains_key(&txn) {
                     group.end(txn);
                 }
                 to(reply_of(group, ReplyBody::Done), 0)
             }
-            Body::Prepare { holds_locks: false, .. } if !current => {
+            Operation::Prepare(Prepare { holds_locks: false, .. }) if !current => {
                 to(Err(Error::StaleBallot { ballot: group.ballot() }), 0)
             }
-            Body::Prepare { txn, holds_locks, coordinator, writes, .. } => {
-                let writes = Writes(writes, stamps, absent);
+            Operation::Prepare(Prepare { txn, holds_locks, coordinator, writes, .. }) => {
+                let writes = Writes::of(writes);
                 let mut answers = self.prepare(
                     now_us,
                     id,
@@ -356,23 +365,16 @@ impl Groups {
                 answers.1.extend(to(answers.0.map(|body| self.reply(id, body)), 0));
                 answers.1
             }
-            Body::Commit { txn, holds_locks, writes, participants, .. } => {
-                let writes = Writes(writes, stamps, absent);
+            Operation::Commit(operation::Commit {
+                txn, holds_locks, writes, participants, ..
+            }) => {
+                let writes = Writes::of(writes);
                 let request = CommitRequest { txn, holds_locks, current, writes, participants };
                 self.commit(now_us, id, request, node, answer)
             }
-            Body::Resolve { txn } => self.resolve(now_us, id, txn, node, answer),
-            Body::Status => to(Ok(self.reply(id, ReplyBody::Done)), 0),
-            Body::Copy(_)
-            | Body::Copied(_)
-            | Body::Retain(_)
-            | Body::Members(_)
-            | Body::Transfer { .. }
-            | Body::Locks(_)
-            | Body::PrepareStamped { .. }
-            | Body::CommitStamped { .. }
-            | Body::PrepareIfAbsent { .. }
-            | Body::CommitIfAbsent { .. } => {
+            Operation::Resolve { txn, .. } => self.resolve(now_us, id, txn, node, answer),
+            Operation::Status => to(Ok(self.reply(id, ReplyBody::Done)), 0),
+            _ => {
                 unreachable!("not used by the tests")
             }
         }

@@ -2,7 +2,7 @@
 
 use super::world::World;
 use crate::client::{Client, Conflict, ReadWrite};
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{Error, Key, Value};
 
 /// Appends a byte to a row, as an `UPDATE` does. Returns the row that it has read.
@@ -34,7 +34,8 @@ fn the_second_run_sends_no_request_for_the_changed_row() {
 
         txn.begin_statement(true).await.expect("a snapshot");
         assert_eq!(append(&txn, &key).await, Ok("new".into()));
-        let is_read = |body: &Body| matches!(body, Body::Read { .. } | Body::Snapshot { .. });
+        let is_read =
+            |body: &Operation| matches!(body, Operation::Read(_) | Operation::Snapshot { .. });
         assert!(!seen.arrivals().iter().any(|(.., body)| is_read(body)));
         txn.commit().await.expect("commits");
         assert_eq!(client.begin().expect("begins").get(&key).await, Ok(Some("new!".into())));

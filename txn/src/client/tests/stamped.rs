@@ -6,7 +6,8 @@ use super::world::World;
 use crate::client::ReadWrite;
 use bytes::Bytes;
 use proto::directory::TAG_TIMESTAMP;
-use proto::request::{Body, LockMode};
+use proto::operation::{Commit, Operation, Prepare};
+use proto::request::LockMode;
 use proto::stamp::{self, IN_KEY};
 use proto::{Error, GroupId, Key, KeyRange};
 use std::collections::BTreeSet;
@@ -42,8 +43,8 @@ fn commit(
 fn asked(world: &World) -> BTreeSet<(GroupId, bool)> {
     let arrived = world.arrivals().into_iter();
     let kinds = arrived.filter_map(|(_, group, body)| match body {
-        Body::Commit { .. } | Body::Prepare { .. } => Some((group, false)),
-        Body::CommitStamped { .. } | Body::PrepareStamped { .. } => Some((group, true)),
+        Operation::Commit(Commit { is_stamped, .. }) => Some((group, is_stamped)),
+        Operation::Prepare(Prepare { writes, .. }) => Some((group, !writes.stamps.is_empty())),
         _ => None,
     });
     kinds.collect()
@@ -62,10 +63,9 @@ fn every_group_stores_the_commit_timestamp() {
     assert_eq!(asked(&world), BTreeSet::from([(GroupId(1), true), (GroupId(2), true)]));
 }
 
-/// A transaction without stamps sends only level 1 requests. If any group has stamps, even just a
-/// participant, the coordinator receives `CommitStamped`.
+/// The coordinator learns of stamps in any group.
 #[test]
-fn only_stamps_need_a_newer_request() {
+fn only_stamps_make_a_stamped_commit() {
     let world = World::new(0, 1, 2);
     let keys = [world.key(1, 0), world.key(1, 1), world.key(2, 0)];
     commit(&world, &keys, |txn| keys.iter().for_each(|key| txn.put(key.clone(), value())));

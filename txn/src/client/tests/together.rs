@@ -2,15 +2,19 @@
 
 use super::world::World;
 use futures::future::{join_all, try_join, try_join_all};
-use proto::request::{Body, LockMode, ReadSet};
+use proto::operation::Selection;
+use proto::operation::{Operation, Read};
+use proto::request::{LockMode, ReadSet};
 use proto::{Error, Key};
 use std::time::Duration;
 
 /// The number of keys in each read request that has reached a node.
 fn read_messages(world: &World) -> Vec<usize> {
-    let count = |body: Body| match body {
-        Body::Read { what: ReadSet::Keys(keys), .. }
-        | Body::Snapshot { what: ReadSet::Keys(keys), .. } => Some(keys.len()),
+    let count = |body: Operation| match body {
+        Operation::Read(Read { what: Selection::Plain(ReadSet::Keys(keys)), .. })
+        | Operation::Snapshot { what: Selection::Plain(ReadSet::Keys(keys)), .. } => {
+            Some(keys.len())
+        }
         _ => None,
     };
     world.arrivals().into_iter().filter_map(|(_, _, body)| count(body)).collect()

@@ -1,14 +1,16 @@
 //! A simulated network, clock and scheduler. One queue orders all events.
 
 use super::groups::{Answered, Groups};
-use crate::client::{Client, ClientClock, ClientConfig, HashPlacement, Placement, Transport};
+use crate::client::network::Sent;
+use crate::client::{Client, ClientClock, ClientConfig, HashPlacement, Placement};
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::executor::{LocalPool, LocalSpawner};
 use futures::future::BoxFuture;
 use futures::task::LocalSpawnExt;
 use parking_lot::Mutex;
-use proto::request::{Body, Reply, Request};
+use proto::operation::{Call, Operation};
+use proto::request::Reply;
 use proto::{Error, GroupId, Key, NodeId};
 use rand::{RngExt, SeedableRng};
 use std::cell::{Cell, RefCell};
@@ -41,7 +43,7 @@ pub struct Network {
 }
 
 pub enum Event {
-    Arrive(NodeId, Request, Option<Answer>),
+    Arrive(NodeId, Call, Option<Answer>),
     Reply(Answer, Result<Reply, Error>),
     Ring(oneshot::Sender<()>),
 }
@@ -51,7 +53,7 @@ pub struct State {
     pub network: Network,
     pub groups: Groups,
     /// The requests that have arrived since the last call to [`World::arrivals`], oldest first.
-    pub arrived: Vec<(NodeId, GroupId, Body)>,
+    pub arrived: Vec<(NodeId, GroupId, Operation)>,
     queue: BTreeMap<(u64, u64), Event>,
     sequence: u64,
     rng: SeededRng,
@@ -82,8 +84,8 @@ impl State {
         delays.collect()
     }
 
-    fn send(&mut self, node: NodeId, request: Request, answer: Option<Answer>) {
-        if self.network.drops_prepares && matches!(request.body, Body::Prepare { .. }) {
+    fn send(&mut self, node: NodeId, request: Call, answer: Option<Answer>) {
+        if self.network.drops_prepares && matches!(request.operation, Operation::Prepare(_)) {
             return;
         }
         for delay_us in self.journeys(node) {
@@ -95,7 +97,7 @@ impl State {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Arrive(node, request, answer) => {
-                self.arrived.push((node, request.group, request.body.clone()));
+                self.arrived.push((node, request.group, request.operation.clone()));
                 let answered = self.groups.handle(self.now_us, node, request, answer);
                 for Answered { node, answer, reply, after_us } in answered {
                     for delay_us in self.journeys(node) {
@@ -201,7 +203,7 @@ impl World {
     }
 
     /// Takes the requests that have arrived since the last call.
-    pub fn arrivals(&self) -> Vec<(NodeId, GroupId, Body)> {
+    pub fn arrivals(&self) -> Vec<(NodeId, GroupId, Operation)> {
         std::mem::take(&mut self.0.lock().arrived)
     }
 
@@ -270,20 +272,20 @@ fn spawn(spawner: &LocalSpawner, task: impl Future<Output = ()> + 'static) {
     spawner.spawn_local(task).expect("the pool runs");
 }
 
-impl Transport for World {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl crate::client::network::Network for World {
+    fn send(&self, node: NodeId, request: Call) -> Sent {
         let (sender, answer) = oneshot::channel();
         self.0.lock().send(node, request, Some(Arc::new(Mutex::new(Some(sender)))));
         async move {
             match answer.await {
-                Ok(answer) => answer,
+                Ok(answer) => Some(answer),
                 Err(_) => futures::future::pending().await,
             }
         }
         .boxed()
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
+    fn post(&self, node: NodeId, request: Call) {
         self.0.lock().send(node, request, None);
     }
 

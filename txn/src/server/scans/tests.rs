@@ -6,7 +6,7 @@ use proto::command::PrepareRecord;
 use proto::keys::{Row, Span, Write};
 use proto::operation::{Operation, Read, Selection};
 use proto::ranges::RangeRead;
-use proto::request::{Age, Body, Found, ReadAt, ReplyBody};
+use proto::request::{Age, Found, ReadAt, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
@@ -166,8 +166,8 @@ fn a_full_page_locks_through_its_last_row() {
 #[test]
 fn a_read_that_ends_during_its_probe_takes_no_locks() {
     let rollback: fn(&mut Leader) = |leader| {
-        let body = Body::Rollback { txn: TXN };
-        leader.manager.request(now(1), RequestId(2), (None, ms(1_000)), body, &mut leader.out);
+        let body = Operation::Rollback { txn: TXN };
+        leader.manager.call(now(1), RequestId(2), (None, ms(1_000)), body, &mut leader.out);
     };
     let deadline = |leader: &mut Leader| leader.manager.tick(now(1_001), &mut leader.out);
     let new_ballot = |leader: &mut Leader| {

@@ -143,9 +143,9 @@ impl Held {
     }
 }
 
-/// Takes the turn, and returns `false` if another transaction has it. Beside old servers, it waits.
+/// Takes the turn, and returns `false` if another transaction has it.
 pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
-    let trying = if txn.can_try() { txn.clone().without_waiting() } else { txn.clone() };
+    let trying = txn.clone().without_waiting();
     match schema.take_turn(&trying).await {
         Err(_) if txn.has_met(Conflict::Busy) => Ok(false),
         taken => taken.map(|()| true),

@@ -98,7 +98,7 @@ impl Groups {
     pub fn client(self: &Arc<Self>, id: u64) -> Client {
         let (clock, placement) = self.clock_and_placement();
         let config = ClientConfig { client: id, seed: id, ..ClientConfig::default() };
-        Client::over(self.network(), clock, Arc::new(placement), config)
+        Client::new(self.network(), clock, Arc::new(placement), config)
     }
 
     /// Returns all versions of all rows.
@@ -467,17 +467,8 @@ impl Network for FakeNetwork {
 
     fn post(&self, _: NodeId, _: Call) {}
 
-    fn accepts_terms(&self, _: NodeId) -> bool {
-        false
-    }
-
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]
-    }
-
-    /// With delays, an old level, at which an insert reads its key before committing.
-    fn level(&self, _: NodeId) -> u32 {
-        if self.0.delays.is_some() { 3 } else { proto::level::NEWEST }
     }
 }
 

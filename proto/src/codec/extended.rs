@@ -1,4 +1,4 @@
-//! Messages that have grown since their encoding was released.
+//! Messages that have grown since their first level.
 //!
 //! ```text
 //!   without extras    01 message           the bytes of the message alone
@@ -10,9 +10,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// The first byte of a message with extras.
-pub(crate) const VERSION: u8 = 2;
+const VERSION: u8 = 2;
 
-/// A frozen message and its additions.
+/// A message and its additions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Extended<T, X> {
     base: T,
@@ -25,17 +25,7 @@ impl<T, X> Extended<T, X> {
         Extended { base, extras }
     }
 
-    /// The frozen message.
-    pub fn base(&self) -> &T {
-        &self.base
-    }
-
-    /// The additions.
-    pub fn extras(&self) -> &[X] {
-        &self.extras
-    }
-
-    /// Returns the frozen message and its additions.
+    /// Returns the message and its additions.
     pub fn into_parts(self) -> (T, Vec<X>) {
         (self.base, self.extras)
     }
@@ -62,7 +52,7 @@ impl<T: DeserializeOwned, X: DeserializeOwned> Extended<T, X> {
 }
 
 impl<T: Serialize, X: Serialize> Extended<T, X> {
-    /// Encodes a message. Without extras, these are the bytes of the frozen message.
+    /// Encodes a message. Without extras, these are the bytes of the message.
     pub fn encode(&self) -> Vec<u8> {
         if self.extras.is_empty() {
             codec::encode(&self.base)

@@ -1,30 +1,31 @@
 //! The encoding of calls: each becomes the oldest [`Request`] that fits, and terms for the rest.
 //!
-//! Three operations have no request of their own in the closed levels. Two travel as requests that
-//! an older server answers without any effect. A veto travels as an empty prepare that claims locks
-//! under a ballot that no leader has, so an older server refuses it and tells the coordinator.
+//! Some operations have no request of their own. Each travels as a request that nobody would send
+//! otherwise. A veto, for example, is an empty prepare under a ballot that no leader has.
 
-use super::request::{Body, Request};
+mod request;
+
+pub(crate) use request::Request;
+
 use crate::claim::{Change, Claim};
-use crate::codec::{self, CodecError};
+use crate::codec::{self, CodecError, Extended};
 use crate::command::Retention;
 use crate::control::{ControlReply, ControlRequest};
 use crate::error::Error;
-use crate::extended::Extended;
 use crate::filter::Filter;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::KeyRange;
 use crate::level::Encoded;
-use crate::locking::{self, Detail, Release};
+use crate::locking::{Detail, Release};
 use crate::operation::Manner;
 use crate::operation::{
     Call, Commit, Intent, NodeOperation, Operation, Prepare, Question, Read, Readiness, Selection,
-    Stage, TERMS_LEVEL, Writes,
+    Stage, Writes,
 };
 use crate::ranges::{RANGES_MAX, RangeRead};
-use crate::reduction::{self, Reduction};
+use crate::reduction::Reduction;
 use crate::request::{Age, ReadSet};
-use crate::staging;
+use request::Body;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,45 +38,35 @@ const COLLECT: Retention = Retention { version: 0, period_ms: u64::MAX, pins: BT
 const READINESS: ControlRequest = ControlRequest::Locks(GroupId(u32::MAX));
 
 /// A call as it is sent.
-pub type Message = Extended<Request, Term>;
+type Message = Extended<Request, Term>;
 
-/// An addition to a request. Each term may occur once.
+/// An addition to a request.
 ///
 /// A request with terms begins with the encoding version 2 (X14). A server answers
-/// `InvalidArgument` if a term occurs twice or does not fit the request. An older server gets no
-/// terms; *without it* says what happens then (X15).
+/// `InvalidArgument` if a term occurs twice or does not fit the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Term {
-    /// A locking read of a range locks only up to the last row of a full page (X21). Without it,
-    /// the whole ranges are locked.
+enum Term {
+    /// A locking read of a range locks only up to the last row of a full page (X21).
     LockPage,
-    /// A read of a range returns its last rows, in descending order (R7). Without it, the client
-    /// scans the whole range for each page, and keeps its last rows.
+    /// A read of a range returns its last rows, in descending order (R7).
     Backward,
-    /// A read of a range also covers these ranges, which follow it in ascending order (R8). Without
-    /// it, the client sends one request for each range, 16 at a time.
+    /// A read of a range also covers these ranges, which follow it in ascending order (R8).
     MoreRanges(Vec<KeyRange>),
     /// A snapshot's page may lack the rows that fail this filter (R9).
     Filter(Filter),
     /// A locking read locks only this, and not all that its mode stands for (X17).
     Claim(Claim),
-    /// A commit or a prepare locks only these columns of the listed writes (X19). Without it, the
-    /// keys are locked exclusively.
+    /// A commit or a prepare locks only these columns of the listed writes (X19).
     Changes(Vec<Change>),
-    /// A keep-alive lets any transaction that needs the locks take them (X25). Without it, the
-    /// gateway ends the transaction.
+    /// A keep-alive lets any transaction that needs the locks take them (X25).
     Idle,
-    /// A request for an outcome aborts a commit that is not proposed yet (X24). Without it, the
-    /// client waits for the outcome.
+    /// A request for an outcome aborts a commit that is not proposed yet (X24).
     Cancel,
-    /// In a list of locks, each mode is the [text of a claim](Claim::to_text). Without it, the mode
-    /// is `shared`, `exclusive` or `append`.
+    /// In a list of locks, each mode is the [text of a claim](Claim::to_text).
     ListClaims,
-    /// A snapshot's page may have only some columns, and folded rows (R13). It needs level 6.
+    /// A snapshot's page may have only some columns, and folded rows (R13).
     Reduction(Arc<Reduction>),
-    /// A commit may be returned without an effect (Z19). Without it, the commit aborts. This term
-    /// and the later ones need level 7.
+    /// A commit may be returned without an effect (Z19).
     Yield,
     /// A commit or a prepare includes so many staged portions (Z9).
     Portions(u32),
@@ -91,37 +82,13 @@ pub enum Term {
     Manner(Manner),
     /// A keep-alive stands for [`Operation::Stall`].
     Stall(bool),
-    /// A locking read has a number, an aim or a snapshot. This term and the next one need level 8.
+    /// A locking read has a number, an aim or a snapshot.
     Detail(Detail),
     /// A keep-alive stands for [`Operation::Release`].
     Release(Release),
 }
 
-impl Term {
-    fn level(&self) -> u32 {
-        match self {
-            Term::Reduction(reduction) => reduction.level(),
-            Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
-            Term::Detail(_) | Term::Release(_) | Term::Manner(Manner::Sparing) => locking::LEVEL,
-            Term::Claim(claim) if claim.is_of_modes() => locking::LEVEL,
-            Term::Yield
-            | Term::Portions(_)
-            | Term::Stage(_)
-            | Term::Ask(_)
-            | Term::Left(_)
-            | Term::Manner(_)
-            | Term::Stall(_)
-            | Term::Onward(_) => staging::LEVEL,
-            _ => TERMS_LEVEL,
-        }
-    }
-}
-
 impl Encoded for Message {
-    fn level(&self) -> u32 {
-        self.extras().iter().map(Term::level).max().unwrap_or_else(|| self.base().level())
-    }
-
     fn encoded(&self) -> Vec<u8> {
         self.encode()
     }
@@ -157,7 +124,7 @@ impl Call {
     }
 
     /// Returns the message that carries this call.
-    pub fn into_message(self) -> Message {
+    pub fn into_message(self) -> impl Encoded {
         let Call { group, generation, ballot, deadline, onward, operation } = self;
         let is_veto = matches!(operation, Operation::Veto { .. });
         let ballot = if is_veto { Some(Ballot::default()) } else { ballot };
@@ -165,11 +132,14 @@ impl Call {
         let body = body_of(operation, &mut terms);
         Message::new(Request { group, generation, ballot, deadline, body }, terms)
     }
+}
 
-    /// Returns the released form of this call, or `None` if it has terms.
-    pub fn into_request(self) -> Option<Request> {
-        let (request, terms) = self.into_message().into_parts();
-        terms.is_empty().then_some(request)
+impl Operation {
+    /// The parts of the operation that travel beside its request, for traces.
+    pub fn terms(&self) -> Vec<impl std::fmt::Debug + use<>> {
+        let mut terms = Vec::new();
+        body_of(self.clone(), &mut terms);
+        terms
     }
 }
 
@@ -489,7 +459,7 @@ impl Readiness {
         ControlReply::Locks(self.shortcomings.join("\n"))
     }
 
-    /// Reads the answer of a node. An older program does not report its readiness.
+    /// Reads the answer of a node.
     ///
     /// # Errors
     /// The node's error, or `FailedPrecondition` for an answer of another kind.
@@ -499,7 +469,6 @@ impl Readiness {
                 Ok(Readiness { shortcomings: lines.lines().map(str::to_owned).collect() })
             }
             Ok(other) => Err(Error::FailedPrecondition(format!("unexpected answer: {other:?}"))),
-            Err(Error::StaleRoute { .. }) => Ok(Readiness::default()),
             Err(error) => Err(error),
         }
     }

@@ -1,19 +1,16 @@
-//! The released form of a [`Call`](crate::operation::Call), which is also its form in messages.
+//! The first part of the message that carries a [`Call`](crate::operation::Call).
 
-use crate::absent::{self, keys};
 use crate::command::{CopyPart, Handover, Retention};
-use crate::error::Error;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
-use crate::keys::{Key, KeyRange, Write};
-use crate::level::Encoded;
+use crate::keys::{KeyRange, Write};
 use crate::request::{Age, LockMode, Members, ReadAt, ReadSet};
-use crate::stamp::{self, Stamps, check};
+use crate::stamp::Stamps;
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
 /// A request to one group (X12). Only the leader answers it, unless the [`Body`] says otherwise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Request {
+pub(crate) struct Request {
     /// The target group. A server that has no replica of this group rejects the request.
     pub group: GroupId,
     /// The generation of the client's cached group descriptor, or 0 if the client has no descriptor
@@ -31,7 +28,7 @@ pub struct Request {
 
 /// The kinds of requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Body {
+pub(crate) enum Body {
     /// Read the latest committed versions under locks (X1).
     Read {
         /// The attempt.
@@ -122,8 +119,7 @@ pub enum Body {
         /// The voter.
         to: NodeId,
     },
-    /// Like `Prepare`, for writes with [stamps](crate::stamp) (C3). Requires level 3, or level 4 if
-    /// any of `stamps` is in a key.
+    /// Like `Prepare`, for writes with [stamps](crate::stamp) (C3).
     PrepareStamped {
         /// The attempt.
         txn: TxnId,
@@ -140,8 +136,7 @@ pub enum Body {
         /// The stamps, in the same order as the writes.
         stamps: Vec<Stamps>,
     },
-    /// Like `Commit`, for a transaction with stamps in any group (C3). Requires level 3, or level 4
-    /// if any of `stamps` is in a key.
+    /// Like `Commit`, for a transaction with stamps in any group (C3).
     CommitStamped {
         /// The attempt.
         txn: TxnId,
@@ -158,10 +153,10 @@ pub enum Body {
         /// The stamps for this group, in the same order as the writes.
         stamps: Vec<Stamps>,
     },
-    /// List the locks and lock waits in a range. Requires level 4.
+    /// List the locks and lock waits in a range.
     Locks(KeyRange),
     /// Like `Prepare` or `PrepareStamped`, but the transaction aborts if any key selected by
-    /// `absent` already has a row. Requires level 4.
+    /// `absent` already has a row.
     PrepareIfAbsent {
         /// The attempt.
         txn: TxnId,
@@ -181,7 +176,7 @@ pub enum Body {
         absent: Vec<u32>,
     },
     /// Like `Commit` or `CommitStamped`, but the transaction aborts if any key selected by `absent`
-    /// already has a row. Requires level 4.
+    /// already has a row.
     CommitIfAbsent {
         /// The attempt.
         txn: TxnId,
@@ -200,50 +195,6 @@ pub enum Body {
         /// The indexes of the writes whose keys must have no rows, in ascending order.
         absent: Vec<u32>,
     },
-}
-
-impl Encoded for Request {
-    fn level(&self) -> u32 {
-        match &self.body {
-            Body::Read { what: ReadSet::Cuts { .. } | ReadSet::Size(_), .. }
-            | Body::Snapshot { what: ReadSet::Cuts { .. } | ReadSet::Size(_), .. }
-            | Body::SafeTime { what: ReadSet::Cuts { .. } | ReadSet::Size(_) }
-            | Body::Locks(_) => 4,
-            Body::Read { .. }
-            | Body::Snapshot { .. }
-            | Body::SafeTime { .. }
-            | Body::Prepare { .. }
-            | Body::Commit { .. }
-            | Body::Rollback { .. }
-            | Body::KeepAlive { .. }
-            | Body::Resolve { .. }
-            | Body::Copy(_)
-            | Body::Copied(_)
-            | Body::Retain(_)
-            | Body::Status
-            | Body::Members(_)
-            | Body::Transfer { .. } => 1,
-            Body::PrepareStamped { stamps, .. } | Body::CommitStamped { stamps, .. } => {
-                stamp::level(stamps)
-            }
-            Body::PrepareIfAbsent { .. } | Body::CommitIfAbsent { .. } => absent::LEVEL,
-        }
-    }
-}
-
-impl Request {
-    /// Returns the level of the data that the request writes. The universe must be at this level or
-    /// higher (E2). The request itself may need a higher level, because its own encoding may be
-    /// newer.
-    pub fn data_level(&self) -> u32 {
-        match &self.body {
-            Body::PrepareIfAbsent { stamps, .. } | Body::CommitIfAbsent { stamps, .. } => {
-                stamps.as_deref().map_or(1, stamp::level)
-            }
-            Body::Read { .. } | Body::Snapshot { .. } | Body::SafeTime { .. } | Body::Locks(_) => 1,
-            _ => self.level(),
-        }
-    }
 }
 
 impl Body {
@@ -266,33 +217,6 @@ impl Body {
                 Body::CommitStamped { txn, age, holds_locks, writes, participants, before, stamps }
             }
             other => other,
-        }
-    }
-
-    /// Validates a request's stamps and splits them off. `CommitStamped` becomes `Commit`, and
-    /// `PrepareStamped` becomes `Prepare`.
-    ///
-    /// # Errors
-    /// Same as [`check`].
-    pub fn split_stamps(self) -> Result<(Body, Vec<Stamps>), Error> {
-        match self {
-            Body::PrepareStamped {
-                txn,
-                age,
-                holds_locks,
-                coordinator,
-                writes,
-                handover,
-                stamps,
-            } => {
-                check(&writes, &stamps)?;
-                Ok((Body::Prepare { txn, age, holds_locks, coordinator, writes, handover }, stamps))
-            }
-            Body::CommitStamped { txn, age, holds_locks, writes, participants, before, stamps } => {
-                check(&writes, &stamps)?;
-                Ok((Body::Commit { txn, age, holds_locks, writes, participants, before }, stamps))
-            }
-            other => Ok((other, Vec::new())),
         }
     }
 
@@ -346,91 +270,6 @@ impl Body {
                 }
             }
             other => other,
-        }
-    }
-
-    /// Splits a request into the unconditional request and the keys that must have no rows.
-    ///
-    /// # Errors
-    /// Returns `InvalidArgument` if the condition refers to nonexistent writes or lists them out of
-    /// order.
-    pub fn split_absent(self) -> Result<(Body, Vec<Key>), Error> {
-        let (body, stamps, absent) = match self {
-            Body::PrepareIfAbsent {
-                txn,
-                age,
-                holds_locks,
-                coordinator,
-                writes,
-                handover,
-                stamps,
-                absent,
-            } => {
-                let absent = keys(&writes, &absent)?;
-                let body = Body::Prepare { txn, age, holds_locks, coordinator, writes, handover };
-                (body, stamps, absent)
-            }
-            Body::CommitIfAbsent {
-                txn,
-                age,
-                holds_locks,
-                writes,
-                participants,
-                before,
-                stamps,
-                absent,
-            } => {
-                let absent = keys(&writes, &absent)?;
-                let body = Body::Commit { txn, age, holds_locks, writes, participants, before };
-                (body, stamps, absent)
-            }
-            other => return Ok((other, Vec::new())),
-        };
-        Ok((if let Some(stamps) = stamps { body.with_stamps(stamps) } else { body }, absent))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn bodies() -> [Body; 2] {
-        let txn = TxnId::default();
-        let age = Age::default();
-        let holds_locks = false;
-        let write = |key: &'static [u8]| Write { key: Key::from_static(key), value: None };
-        let writes = vec![write(b"a"), write(b"b"), write(b"c")];
-        let coordinator = GroupId(1);
-        let handover = None;
-        let participants = Vec::new();
-        let before = None;
-        [
-            Body::Prepare { txn, age, holds_locks, coordinator, writes: writes.clone(), handover },
-            Body::Commit { txn, age, holds_locks, writes, participants, before },
-        ]
-    }
-
-    #[test]
-    fn the_condition_can_be_separated_again() {
-        let keys = vec![Key::from_static(b"a"), Key::from_static(b"c")];
-        for body in bodies() {
-            // Test both forms: a request without stamps, and a request with an empty list of
-            // stamps.
-            for body in [body.clone(), body.with_stamps(Vec::<Stamps>::new())] {
-                let conditional = body.clone().with_absent(vec![0, 2]);
-                assert_ne!(conditional, body);
-                assert_eq!(conditional.split_absent(), Ok((body, keys.clone())));
-            }
-        }
-    }
-
-    #[test]
-    fn a_condition_on_missing_writes_is_refused() {
-        for body in bodies() {
-            for wrong in [vec![3], vec![u32::MAX], vec![1, 0], vec![1, 1], vec![u32::MAX, 0]] {
-                let refused = body.clone().with_absent(wrong.clone()).split_absent();
-                assert!(matches!(refused, Err(Error::InvalidArgument(_))), "{wrong:?}");
-            }
         }
     }
 }

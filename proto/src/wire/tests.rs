@@ -1,9 +1,11 @@
+#[path = "../../../tests/levels/samples.rs"]
+mod samples;
+
 use super::*;
 use crate::claim::Columns;
-use crate::extended::VERSION;
 use crate::filter::Test;
 use crate::keys::{Key, Write};
-use crate::level::{TooNew, encode_for};
+use crate::reduction;
 use crate::request::{LockMode, ReadAt};
 use crate::stamp::Stamps;
 use proptest::prelude::*;
@@ -44,7 +46,7 @@ fn decoded(body: Body, terms: Vec<Term>) -> Result<Call, Error> {
 }
 
 #[test]
-fn a_call_keeps_the_bytes_and_the_level_of_its_message() {
+fn a_call_keeps_the_bytes_of_its_message() {
     let txn = TxnId::default();
     let stamps = || vec![Stamps { write: 0, places: vec![0] }];
     let more = Term::MoreRanges(vec![KeyRange { start: "c".into(), end: "d".into() }]);
@@ -76,9 +78,7 @@ fn a_call_keeps_the_bytes_and_the_level_of_its_message() {
     ] {
         let message = Message::new(request(body.clone()), terms.clone());
         let call = decoded(body, terms).expect("the terms fit");
-        assert_eq!(call.operation.level(), message.level(), "{call:?}");
-        assert_eq!(call.operation.data_level(), message.base().data_level(), "{call:?}");
-        assert_eq!(call.into_message(), message);
+        assert_eq!(call.into_message().encoded(), message.encode());
     }
 }
 
@@ -100,20 +100,31 @@ fn a_veto_has_the_bytes_of_a_prepare_under_no_ballot() {
         codec::encode(&Request { ballot: Some(Ballot::default()), ..request(body.clone()) });
     let veto = Call::decode(&bytes).unwrap().unwrap();
     assert_eq!(veto.operation, Operation::Veto { txn, age, coordinator });
-    assert_eq!(veto.into_message().encode(), bytes);
+    assert_eq!(veto.into_message().encoded(), bytes);
     assert!(matches!(decoded(body, Vec::new()).unwrap().operation, Operation::Prepare(_)));
 }
 
 #[test]
-fn an_older_program_reports_terms_as_newer() {
-    let plain = Message::from(request(read()));
-    assert_eq!(encode_for(&plain, 1), Ok(codec::encode(&request(read()))));
-    let message = Message::new(request(read()), vec![Term::Backward]);
-    assert_eq!(encode_for(&message, 4), Err(TooNew { needs: 5, reads: 4 }));
-    let bytes = encode_for(&message, 5).unwrap();
-    assert!(codec::decode::<Request>(&bytes).unwrap_err().is_newer());
+fn an_unknown_term_is_reported_as_newer() {
+    let bytes = Message::new(request(read()), vec![Term::Backward]).encode();
     let unknown_term = [&bytes[..bytes.len() - 1], &[99]].concat();
     assert!(Call::decode(&unknown_term).unwrap_err().is_newer());
+}
+
+#[test]
+fn requests_and_terms_keep_their_bytes() {
+    let mut words = samples::Words::of(&[
+        include_str!("../../../tests/levels/1/words/requests.txt"),
+        include_str!("../../../tests/levels/3/words/requests.txt"),
+        include_str!("../../../tests/levels/4/words/requests.txt"),
+        include_str!("../../../tests/levels/5/words/requests.txt"),
+        include_str!("../../../tests/levels/6/requests.txt"),
+        include_str!("../../../tests/levels/7/requests.txt"),
+        include_str!("../../../tests/levels/8/requests.txt"),
+    ]);
+    words.check::<Request>("Request");
+    words.check::<Term>("Term");
+    words.end();
 }
 
 #[test]
@@ -167,12 +178,12 @@ fn terms_of_ranges_that_do_not_fit_are_refused() {
 proptest! {
     #[test]
     fn arbitrary_terms_never_panic(terms in proptest::collection::vec(any::<u8>(), 0..40)) {
-        let _ = Call::decode(&[codec::encode_as(VERSION, &request(read())), terms].concat());
+        let _ = Call::decode(&[codec::encode_as(2, &request(read())), terms].concat());
     }
 }
 
 #[test]
-fn a_reduction_and_a_substring_need_a_newer_level_and_a_snapshot() {
+fn a_reduction_and_a_substring_need_a_snapshot() {
     let what = ReadSet::Range { range: KeyRange::all(), max_rows: 5 };
     let snapshot = || Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: what.clone() };
     let reduced = |field| {
@@ -180,12 +191,7 @@ fn a_reduction_and_a_substring_need_a_newer_level_and_a_snapshot() {
         Term::Reduction(Arc::new(Reduction { shape: Vec::new(), columns: vec![4], fold }))
     };
     for term in [reduced(0), Term::Filter(Filter::new([(1, Test::Contains("a".into()))]))] {
-        let mut call = decoded(snapshot(), vec![term.clone()]).unwrap();
-        assert_eq!(call.operation.level(), reduction::LEVEL);
-        let refusal = TooNew { needs: reduction::LEVEL, reads: TERMS_LEVEL };
-        assert_eq!(encode_for(&call.clone().into_message(), TERMS_LEVEL), Err(refusal));
-        call.operation.drop_terms_above(TERMS_LEVEL);
-        assert_eq!(call.into_request(), Some(request(snapshot())));
+        assert!(decoded(snapshot(), vec![term.clone()]).is_ok());
         assert!(decoded(read(), vec![term]).is_err());
     }
     assert!(decoded(snapshot(), vec![reduced(1)]).is_err(), "the field does not exist");
