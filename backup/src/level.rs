@@ -6,12 +6,10 @@ use crate::error::Result;
 use crate::part::Record;
 use crate::source;
 use proto::keys::prefix_end;
+use proto::level::OLDEST;
 use proto::{Key, KeyRange};
 use truetime::Timestamp;
 use txn::client::{Client, Snapshot, TimestampBound};
-
-/// The first level that supports multiple databases and JSON catalog records.
-const RECORDS_LEVEL: u32 = 2;
 
 /// Returns the level that a universe needs in order to store the rows in `keys` as of timestamp
 /// `at`. `keys` covers either all databases or a single one.
@@ -24,7 +22,8 @@ pub(crate) async fn needed(
     let snapshot = client.snapshot(TimestampBound::ReadTimestamp(at));
     let snapshot = &snapshot.map_err(|error| source::explain(error, false))?;
     let has_main = keys.covers(&catalog.range);
-    let mut level = if has_main { of_catalog(client, snapshot, &catalog.range).await? } else { 1 };
+    let mut level =
+        if has_main { of_catalog(client, snapshot, &catalog.range).await? } else { OLDEST };
     let mut next = Key::from_static(&[OTHER_DATABASES]);
     while !next.is_empty() {
         let Some(others) = keys.common(&KeyRange { start: next, end: Key::new() }) else { break };
@@ -33,7 +32,7 @@ pub(crate) async fn needed(
         let inside = |key: &Key| Key::from([prefix, &key[..]].concat());
         let range =
             KeyRange { start: inside(&catalog.range.start), end: inside(&catalog.range.end) };
-        level = level.max(RECORDS_LEVEL).max(of_catalog(client, snapshot, &range).await?);
+        level = level.max(of_catalog(client, snapshot, &range).await?);
         next = prefix_end(prefix);
     }
     Ok(level)
@@ -41,17 +40,10 @@ pub(crate) async fn needed(
 
 /// Returns the level that a universe needs to store one row.
 pub(crate) fn of_record(catalog: &Catalog, record: &Record) -> u32 {
-    if proto::retired::range_of(&record.key).is_some() {
-        return proto::level::OLDEST;
-    }
     let is_main = record.key.first().is_none_or(|first| *first < OTHER_DATABASES);
-    let (least, prefix) = if is_main { (1, 0) } else { (RECORDS_LEVEL, PREFIX_BYTES) };
+    let prefix = if is_main { 0 } else { PREFIX_BYTES };
     let is_of_catalog = record.key.get(prefix..).is_some_and(|rest| catalog.range.contains(rest));
-    record
-        .value
-        .as_ref()
-        .filter(|_| is_of_catalog)
-        .map_or(least, |value| level_of(value).max(least))
+    record.value.as_ref().filter(|_| is_of_catalog).map_or(OLDEST, |value| level_of(value))
 }
 
 /// Returns the highest level recorded in any row of a catalog.
@@ -60,16 +52,12 @@ async fn of_catalog(client: &Client, snapshot: &Snapshot, range: &KeyRange) -> R
         snapshot.scan_all(range).await.map_err(|error| source::explain(error, false))
     };
     let rows = source::retry(client, read).await?;
-    Ok(rows.iter().map(|row| level_of(&row.value)).max().unwrap_or(1))
+    Ok(rows.iter().map(|row| level_of(&row.value)).max().unwrap_or(OLDEST))
 }
 
-/// Returns the level required to read a catalog record. A record that is not a JSON object has
-/// level 1.
+/// Returns the level required to read a catalog record.
 fn level_of(record: &[u8]) -> u32 {
-    if record.first() != Some(&b'{') {
-        return 1;
-    }
     let needs = serde_json::from_slice::<serde_json::Value>(record);
     let read = needs.ok().and_then(|record| record["needs"]["read"].as_u64());
-    read.and_then(|level| u32::try_from(level).ok()).unwrap_or(RECORDS_LEVEL)
+    read.and_then(|level| u32::try_from(level).ok()).unwrap_or_default().max(OLDEST)
 }

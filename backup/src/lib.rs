@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!              one timestamp, all groups                     in the order of keys
-//!   universe ─────────────────────────► [`back_up`] ─► part, part, part …, backup.json
+//!   universe ─────────────────────────► back_up_to ──► part, part, part …, backup.json
 //!                                          ▲                      │
 //!                        an earlier backup ┘                      ▼
 //!   another universe ◄──────────────── [`restore`] ◄─ [`Chain`]: a backup and its bases
@@ -23,7 +23,7 @@
 //! - **Incremental** backups contain the changes since an earlier backup, their base, which may
 //!   itself be incremental. A backup is identified by its universe and timestamp, because any two
 //!   backups that share both contain the same rows.
-//! - **One database** ([`back_up_database`]) is saved as if it were the only database in its
+//! - **One database** is saved as if it were the only database in its
 //!   universe. [`Chain::catalogs`] and [`Chain::rows_in`] extract one database from any backup.
 //! - **History**: an incremental backup can keep every version, so that any time since its base can
 //!   be restored. `schedule` takes such backups continuously, and `series` arranges their folders.
@@ -66,7 +66,7 @@ pub use error::BackupError;
 pub use manifest::{About, Base, Manifest, Part};
 pub use part::{PART_BYTES, Record};
 pub use restore::{Restored, restore};
-pub use take::{Progress, Wanted, back_up, back_up_database};
+pub use take::{Progress, Wanted};
 pub use time::{from_text, text};
 
 /// Backups in other places than local folders. These items can change in any release.

@@ -6,7 +6,6 @@
 //! 2. A base is older than the backup.
 
 use crate::catalog::tables;
-use crate::seal::Seal;
 use crate::time;
 use proto::Key;
 use proto::keys::Row;
@@ -42,26 +41,6 @@ fn first_level() -> u32 {
 
 fn is_first_level(level: &u32) -> bool {
     *level == first_level()
-}
-
-impl Seal for About {
-    fn format(&self) -> u32 {
-        if is_first_level(&self.level) { 1 } else { 2 }
-    }
-}
-
-impl Seal for Part {}
-
-impl Seal for Manifest {
-    fn format(&self) -> u32 {
-        self.about.format()
-    }
-}
-
-impl Seal for Stored {
-    fn format(&self) -> u32 {
-        if self.extras.is_plain() { self.about.format() } else { 3 }
-    }
 }
 
 /// What format 3 adds to a manifest.

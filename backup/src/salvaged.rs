@@ -27,7 +27,7 @@ pub fn write_salvaged(
     let folder = Folder::lock(path, store)?;
     // Its own id keeps it from becoming the base of a backup.
     let universe = format!("{universe} (salvaged)");
-    let about = About { universe, timestamp, mark: 0, base: None, level: 1 };
+    let about = About { universe, timestamp, mark: 0, base: None, level: proto::level::OLDEST };
     let start = root_rows::key(root_rows::USER, b"");
     let is_protected = !read(&KeyRange { end: prefix_end(&start), start })?.rows.is_empty();
     let extras =

@@ -1,26 +1,17 @@
 //! JSON that carries a SHA-256 of its content, so that damage can be detected.
 //!
 //! ```text
-//! {"format": 1, "sha256": "…", "backup": { … }}       SHA-256 of `backup` as compact JSON
+//! {"format": 3, "sha256": "…", "backup": { … }}       SHA-256 of `backup` as compact JSON
 //! ```
-//! The first release used format 1. A backup uses format 2 if its rows need a [level](proto::level)
-//! that the first release cannot read. The `level` field then holds that level. Format 3 adds
-//! [`Extras`](crate::manifest::Extras).
+//! New files have format 3. Format 2 lacks [`Extras`](crate::manifest::Extras), and format 1 also
+//! the field `level`.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// The newest format that this program can read.
+/// The format that this program writes.
 const NEWEST: u32 = 3;
-
-/// A value that can be sealed, that is, written with a checksum.
-pub(crate) trait Seal: Serialize {
-    /// The format that a reader must support.
-    fn format(&self) -> u32 {
-        1
-    }
-}
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -42,18 +33,18 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
 }
 
 /// Returns a value as sealed JSON on one line.
-pub(crate) fn line<T: Seal>(backup: &T) -> String {
+pub(crate) fn line<T: Serialize>(backup: &T) -> String {
     format!("{}\n", json(&sealed(backup)))
 }
 
 /// Returns a value as sealed JSON on several lines, for readability.
-pub(crate) fn text<T: Seal>(backup: &T) -> String {
+pub(crate) fn text<T: Serialize>(backup: &T) -> String {
     let text = serde_json::to_string_pretty(&sealed(backup));
     format!("{}\n", text.expect("our own types can be written"))
 }
 
-fn sealed<T: Seal>(backup: &T) -> Sealed<&T> {
-    Sealed { format: backup.format(), sha256: sha256(json(backup).as_bytes()), backup }
+fn sealed<T: Serialize>(backup: &T) -> Sealed<&T> {
+    Sealed { format: NEWEST, sha256: sha256(json(backup).as_bytes()), backup }
 }
 
 fn json<T: Serialize>(value: &T) -> String {
@@ -84,8 +75,6 @@ pub(crate) fn open<T: Serialize + DeserializeOwned>(text: &[u8]) -> Result<T, St
 mod tests {
     use super::*;
 
-    impl Seal for Vec<String> {}
-
     #[test]
     fn every_changed_byte_is_detected() {
         let said = vec!["some".to_owned(), "words 17".to_owned()];
@@ -102,7 +91,7 @@ mod tests {
                 }
             }
         }
-        let newer = line(&said).replace("\"format\":1", "\"format\":4");
+        let newer = line(&said).replace("\"format\":3", "\"format\":4");
         assert!(open::<Vec<String>>(newer.as_bytes()).unwrap_err().contains("format 4"));
     }
 

@@ -7,7 +7,6 @@ use crate::catalog::Catalog;
 use crate::chain::Chain;
 use crate::database;
 use crate::difference::{self, Difference};
-use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{Folder, UnfinishedBackup};
 use crate::level;
@@ -54,7 +53,7 @@ pub struct Output {
     pub store: Arc<dyn Store>,
     /// Size at which a part is closed, in bytes.
     pub part_bytes: usize,
-    /// Whether parts are compressed. Earlier releases cannot read such a backup.
+    /// Whether parts are compressed.
     pub compresses: bool,
     /// Whether an incremental backup keeps every version (Y10).
     pub keeps_history: bool,
@@ -63,7 +62,7 @@ pub struct Output {
 }
 
 impl Output {
-    /// An output in the formats of earlier releases.
+    /// An output without compression, history and users.
     pub fn plain(store: Arc<dyn Store>) -> Output {
         let part_bytes = PART_BYTES;
         Output { store, part_bytes, compresses: false, keeps_history: false, saves_users: false }
@@ -72,52 +71,27 @@ impl Output {
     /// The extras of a backup of this snapshot.
     pub(crate) async fn extras(&self, client: &Client, snapshot: &Snapshot) -> Result<Extras> {
         let (is_compressed, has_history) = (self.compresses, self.keeps_history);
-        let mut extras = Extras { is_compressed, has_history, ..Extras::default() };
-        if is_compressed || has_history || self.saves_users {
-            let users = source::users(client, snapshot).await?;
-            extras.is_protected = !users.is_empty();
-            let text =
-                |row: &Row| (hex::encode(&row.key), String::from_utf8_lossy(&row.value).into());
-            extras.users = users.iter().filter(|_| self.saves_users).map(text).collect();
-        }
-        Ok(extras)
+        let found = source::users(client, snapshot).await?;
+        let text = |row: &Row| (hex::encode(&row.key), String::from_utf8_lossy(&row.value).into());
+        let users = found.iter().filter(|_| self.saves_users).map(text).collect();
+        Ok(Extras {
+            is_compressed,
+            has_history,
+            is_salvaged: false,
+            is_protected: !found.is_empty(),
+            users,
+        })
     }
 }
 
-/// Writes a backup to a folder, or resumes an unfinished one there. It is safe to interrupt at any
-/// point, including by dropping the future.
+/// Writes a backup to a folder of `output`, or resumes an unfinished one there. It is safe to
+/// interrupt at any point, including by dropping the future.
 ///
-/// # Errors
-/// See [`BackupError`].
-pub async fn back_up(
-    client: &Client,
-    catalog: &Catalog,
-    wanted: &Wanted,
-    folder: &Path,
-    on_progress: &(dyn Fn(Progress) + Sync),
-) -> Result<Manifest> {
-    let output = Output::plain(Arc::new(Disk));
-    back_up_to(&output, client, catalog, wanted, None, folder, on_progress).await
-}
-
-/// Like [`back_up`], but backs up only the database that has the given name at the backup's
-/// timestamp. The base, if any, must be a backup of the same database.
+/// With a `name`, it saves only the database that has this name at the backup's timestamp. The
+/// base, if any, must then be a backup of the same database.
 ///
 /// # Errors
 /// See [`BackupError`]; [`BackupError::Catalog`] if the database does not exist.
-pub async fn back_up_database(
-    client: &Client,
-    catalog: &Catalog,
-    wanted: &Wanted,
-    name: &str,
-    folder: &Path,
-    on_progress: &(dyn Fn(Progress) + Sync),
-) -> Result<Manifest> {
-    let output = Output::plain(Arc::new(Disk));
-    back_up_to(&output, client, catalog, wanted, Some(name), folder, on_progress).await
-}
-
-/// Writes a backup to `output`. `name` is the database to back up; `None` means all databases.
 pub async fn back_up_to(
     output: &Output,
     client: &Client,

@@ -88,7 +88,7 @@ pub struct Order {
     #[arg(long, conflicts_with = "database")]
     #[serde(default)]
     with_users: bool,
-    /// Do not compress the files, so that earlier releases can read them.
+    /// Do not compress the files.
     #[arg(long)]
     #[serde(default)]
     no_compress: bool,

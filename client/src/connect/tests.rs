@@ -104,7 +104,13 @@ impl TestCluster {
             let faults = Arc::new(Faults::new(0));
             let config = LinksConfig::default();
             let links = Links::new(hello, Security::Plaintext, endpoint.clone(), faults, config);
-            let server = rpc::Server::start(listener, Security::Plaintext, endpoint.clone(), links);
+            let server = rpc::Server::listen(
+                listener,
+                Security::Plaintext,
+                endpoint.clone(),
+                links,
+                rpc::ConnectionLimit::new(usize::MAX),
+            );
             servers.push(Some(server.unwrap()));
             endpoints.push(endpoint);
             addresses.push(address);

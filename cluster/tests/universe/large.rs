@@ -1,11 +1,8 @@
 //! Commits of 100 MiB, the documented limit, on an idle and on a busy machine.
 
 use super::Universe;
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use proto::operation::Call;
-use proto::request::Reply;
-use proto::{Ballot, Error, GroupId, Key, NodeId, Value};
+use proto::{Ballot, GroupId, Key, NodeId, Value};
 use rpc::{Connections, Target};
 use spanserver::runtime::TokioClock;
 use std::collections::BTreeMap;

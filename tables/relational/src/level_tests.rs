@@ -2,7 +2,7 @@
 
 use crate::batch::record::Record as Batch;
 use crate::catalog::store::Head;
-use crate::catalog::{Definition, Index, Object, Record, Unknown};
+use crate::catalog::{Object, Record, Unknown};
 use crate::databases::Named;
 use crate::databases::retention::Asked;
 use crate::encoding::Prefix;
@@ -16,11 +16,11 @@ const CATALOGS: &str = include_str!("../../../tests/levels/4/rows.txt");
 const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
 /// A row of a table, an object or a batch for each property and statement of level 5.
-const LEVEL_5: &str = include_str!("level_tests.txt");
+const ROWS_5: &str = include_str!("level_tests.txt");
 /// The same for level 6.
-const LEVEL_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
-const LEVEL_7: &str = include_str!("../../../tests/levels/7/schemas.txt");
-const LEVEL_8: &str = include_str!("../../../tests/levels/8/schemas.txt");
+const ROWS_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
+const ROWS_7: &str = include_str!("../../../tests/levels/7/schemas.txt");
+const ROWS_8: &str = include_str!("../../../tests/levels/8/schemas.txt");
 /// Heads with options. `store` and `former` test them.
 const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/5/rows.txt"),
@@ -67,8 +67,8 @@ fn json(value: &impl Serialize) -> Vec<u8> {
 fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
     let prefix = Prefix::of(key);
     match &key[prefix.as_bytes().len() + 4..] {
-        [b'n'] => Head::decode(row).expect("a head").encode(prefix),
-        [b't', ..] => Record::decode(row).expect("a table").encode().1,
+        [b'n'] => Head::decode(row).expect("a head").encode(),
+        [b't', ..] => Record::decode(row).expect("a table").encode(),
         [b'o', ..] => json(&serde_json::from_slice::<Object>(row).expect("an object")),
         [b'h', ..] | [b'j', _, _, _, _] => {
             json(&serde_json::from_slice::<Named>(row).expect("a name"))
@@ -103,15 +103,8 @@ fn stored_rows_keep_their_bytes() {
 }
 
 #[test]
-fn each_table_of_level_8_needs_it() {
-    for record in LEVEL_8.lines().filter_map(|row| Record::decode(row.as_bytes()).ok()) {
-        assert!(record.after.is_none_or(|table| table.level() == 8));
-    }
-}
-
-#[test]
 fn rows_from_level_5_on_keep_their_bytes() {
-    for row in [LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8].into_iter().flat_map(str::lines) {
+    for row in [ROWS_5, ROWS_6, ROWS_7, ROWS_8].into_iter().flat_map(str::lines) {
         let members: Unknown = serde_json::from_str(row).expect("an object");
         let rewritten = if members.contains_key("statements") {
             let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
@@ -119,26 +112,12 @@ fn rows_from_level_5_on_keep_their_bytes() {
             let Batch { commits, .. } = serde_json::from_str(row).expect("a batch");
             Batch { commits, ..batch.expect("a batch") }.write(&key).value.expect("a row").to_vec()
         } else if members.contains_key("after") {
-            Record::decode(row.as_bytes()).expect("a table").encode().1
+            Record::decode(row.as_bytes()).expect("a table").encode()
         } else {
             Object::decode(row.as_bytes()).expect("an object").encode()
         };
         assert_eq!(String::from_utf8_lossy(&rewritten), row);
     }
-}
-
-#[test]
-fn each_new_declaration_needs_level_6() {
-    let rows: Vec<&str> = LEVEL_6.lines().collect();
-    let table = Record::decode(rows[0].as_bytes()).expect("a table").after.expect("in use");
-    let plain = Definition::new(1, "t", table.columns[2..].to_vec(), table.key.clone());
-    let index = Index { name: "i".into(), ..table.indexes[0].clone() };
-    assert_eq!(plain.level(), 3);
-    assert_eq!(Definition { name: table.name.clone(), ..plain.clone() }.level(), 6);
-    assert_eq!(Definition { columns: table.columns[1..].to_vec(), ..plain.clone() }.level(), 6);
-    assert_eq!(Definition { indexes: vec![index], ..plain }.level(), 6);
-    let batch: Batch = serde_json::from_str(rows[2]).expect("a batch");
-    assert!(batch.statements.iter().all(|change| change.needs_level_6()));
 }
 
 /// Returns the stored names of the fields and variants of a file's serialisable types, in lower
@@ -183,7 +162,7 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let levels = [LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8].concat();
+    let levels = [ROWS_5, ROWS_6, ROWS_7, ROWS_8].concat();
     let rows =
         [CATALOGS, BATCHES, &levels, HEADS[0], HEADS[1], POSTGRES, PAUSED, HINDERED].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);

@@ -58,7 +58,8 @@ fn requests(shop: &[u8]) -> Vec<(&'static str, Operation, &'static [&'static str
         read(ReadSet::Range { range: KeyRange { start: start.clone(), end }, max_rows: 1 })
     };
     let commit = |keys: &[&Bytes]| {
-        let writes = keys.iter().map(|key| Write { key: (*key).clone(), value: None }).collect();
+        let writes: Vec<Write> =
+            keys.iter().map(|key| Write { key: (*key).clone(), value: None }).collect();
         Operation::Commit(Commit {
             txn,
             age,

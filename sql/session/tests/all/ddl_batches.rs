@@ -240,7 +240,7 @@ async fn damage(txn: ReadWrite, prefix: Prefix) -> Result<(), Error> {
     let on_delete = sql::catalog::OnDelete::Cascade;
     table.parent = Some(sql::catalog::Interleave { parent: table.id, on_delete });
     let key = store::record_key(prefix, table.id);
-    txn.put(key, Record::new(None, truetime::Timestamp::MIN, Some(table)).encode().1.into());
+    txn.put(key, Record::new(None, truetime::Timestamp::MIN, Some(table)).encode().into());
     Ok(())
 }
 

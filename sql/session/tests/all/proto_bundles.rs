@@ -74,13 +74,3 @@ async fn statements_create_the_schema_again_with_all_descriptors() {
     run_script(&mut copy, &statements.join(";\n")).await;
     assert_eq!(schema(&copy).await, statements);
 }
-
-#[tokio::test]
-async fn only_the_bundle_and_its_tables_need_level_4() {
-    let s = session().await;
-    let read = s.database().read_only(TimestampBound::Strong).await.expect("begins");
-    let catalog = read.current_catalog().await.expect("it is whole");
-    let tables: Vec<u32> = catalog.tables().map(|table| table.definition().level()).collect();
-    let objects: Vec<u32> = catalog.objects.iter().map(|object| object.needs.read).collect();
-    assert_eq!((tables, objects), (vec![1, 4], vec![4]));
-}

@@ -1,10 +1,8 @@
 //! A database's default time zone, in parameters and in the catalog.
 
-use crate::fake_groups::{database, groups, result_text, run_script};
-use parking_lot::Mutex;
+use crate::fake_groups::{database, result_text, run_script};
 use sql::catalog::Statements;
-use sql::{Databases, MAIN, Options, Raise, Session, Value, params};
-use std::sync::Arc;
+use sql::{Session, Value, params};
 use txn::client::TimestampBound;
 
 const SET: &str = "ALTER DATABASE SET OPTIONS (default_time_zone = 'America/Los_Angeles')";
@@ -81,25 +79,6 @@ async fn the_statements_of_a_schema_begin_with_the_zone() {
         let catalog = created.expect("valid").catalog().await;
         assert_eq!(catalog.time_zone.as_deref(), Some(zone), "{name}");
     }
-}
-
-/// The universe's level is raised before the option is set. This locks out older programs, which do
-/// not understand the option.
-#[tokio::test]
-async fn the_option_needs_a_level() {
-    let (_groups, client) = groups();
-    let raised = Arc::new(Mutex::new(Vec::new()));
-    let levels = raised.clone();
-    let raise: Raise = Arc::new(move |level| {
-        levels.lock().push(level);
-        Box::pin(async { Ok(()) })
-    });
-    let databases = Databases::new(client, Options::default(), Some(raise));
-    let mut s = databases.open(MAIN).await.expect("it is there").session();
-    run_script(&mut s, "CREATE TABLE t (id INT64) PRIMARY KEY (id); DROP TABLE t").await;
-    assert!(!raised.lock().contains(&4));
-    run_script(&mut s, SET).await;
-    assert!(raised.lock().contains(&4));
 }
 
 /// A read of a single row bypasses the query engine. The second query uses it.

@@ -3,7 +3,6 @@
 use super::record::{self, AwaitedJob, Failure, Record, Unfinished};
 use super::step::{Step, counted};
 use crate::catalog::Catalog;
-use crate::catalog::record::{LEVEL_5, LEVEL_6};
 use crate::catalog::store::Locked;
 use crate::change::{Change, Draft, named};
 use crate::error::{Error, ErrorKind, Result};
@@ -30,8 +29,6 @@ pub(crate) struct Runner {
     violation: Option<Error>,
     refusal: Option<Error>,
     preparations: u32,
-    /// See [`Draft::lacks_level_8`].
-    lacks_level_8: bool,
     /// The fills of indexes for the next statement that this process has seen succeed.
     prepared: Vec<AwaitedJob>,
     /// The jobs that this process has last seen succeed, and when they did.
@@ -76,7 +73,6 @@ impl Runner {
             violation: None,
             refusal: None,
             preparations: 0,
-            lacks_level_8: false,
             prepared: Vec::new(),
             proof: None,
             foreign: Vec::new(),
@@ -170,17 +166,6 @@ impl Runner {
     /// # Errors
     /// A statement is invalid, or the catalog cannot be read or written.
     pub async fn step(&mut self) -> Result<Made> {
-        // Older programs cannot read the record of such a batch.
-        if self.record.statements.iter().any(Change::needs_level_8) {
-            self.schema.raise(crate::catalog::record::LEVEL_8).await?;
-        } else if self.record.statements.iter().any(Change::needs_level_7) {
-            self.schema.raise(crate::catalog::record::LEVEL_7).await?;
-        } else if self.record.statements.iter().any(Change::needs_level_6) {
-            self.schema.raise(LEVEL_6).await?;
-        } else if self.record.statements.iter().any(Change::needs_level_5) {
-            self.schema.raise(LEVEL_5).await?;
-        }
-        self.lacks_level_8 = self.schema.lacks_level_for_vectors(&self.record.statements).await;
         // Only a record tells whether a failed attempt has committed.
         let (made, record, is_stored) = if self.is_stored || self.is_named {
             persist(&self.schema, &|| Box::pin(self.try_to_step(Some(&self.key)))).await?
@@ -203,7 +188,6 @@ impl Runner {
             let found = self.stored_record(locked)?;
             let mut record = found.as_ref().unwrap_or(&self.record).clone();
             let mut draft = Draft::new(catalog, locked.stored.head.next_id);
-            draft.lacks_level_8 = self.lacks_level_8;
             let violation = self.violation.as_ref();
             let refusal = self.refusal.as_ref();
             let proven_at = self.proven_at(&record, catalog);

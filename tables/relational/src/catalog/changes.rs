@@ -1,7 +1,7 @@
 //! What a schema change writes to the catalog.
 
+use super::record::Needs;
 use super::{Dialect, Object, Record};
-use crate::catalog::record::{LEVEL_4, LEVEL_6};
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
@@ -73,14 +73,8 @@ impl Changes {
 
     /// The level that the universe must have before these records are written (E2).
     pub fn level(&self) -> u32 {
-        let records = self.records.values().flatten().map(|record| record.encode().0);
-        let objects = self.objects.values().flatten().map(|object| object.needs.read);
-        let options = self.time_zone.iter().flatten().map(|_| LEVEL_4);
-        records
-            .chain(objects)
-            .chain(options)
-            .chain((self.dialect == Dialect::Postgres).then_some(LEVEL_6))
-            .max()
-            .unwrap_or(1)
+        let records = self.records.values().flatten().map(|record| record.needs);
+        let objects = self.objects.values().flatten().map(|object| object.needs);
+        records.chain(objects).fold(Needs::LEAST, Needs::and).write
     }
 }

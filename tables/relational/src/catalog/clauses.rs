@@ -86,8 +86,9 @@ impl Conduct {
         }
     }
 
-    pub(crate) fn needs_level_7(self) -> bool {
-        Conduct { update: false, delete: false, ..self } != Conduct::default()
+    /// Whether the key has no other clause than `RESTRICT`.
+    pub(crate) fn only_restricts(self) -> bool {
+        Conduct { update: false, delete: false, ..self } == Conduct::default()
     }
 
     /// All clauses of the key, each after a space.
@@ -306,14 +307,6 @@ impl Column {
     pub fn is_internal(&self) -> bool {
         self.serves_index || self.hidden && self.declared.is_some() && self.generated.is_none()
     }
-
-    /// Whether programs below level 7 would print the column wrongly in PostgreSQL's dialect.
-    fn needs_spanner_clauses(&self) -> bool {
-        self.generated.is_some() && (self.hidden || !self.is_stored)
-            || self.on_update.is_some()
-            || self.vector_length.is_some()
-            || !self.options.is_empty()
-    }
 }
 
 impl Definition {
@@ -359,24 +352,6 @@ impl Definition {
             Commented::Column(id) => self.columns.iter().any(|of| of.id == *id),
             Commented::Index(id) | Commented::Constraint(id) => has(id),
         });
-    }
-
-    /// Whether a program below level 7 would write, change or dump the table wrongly.
-    pub(super) fn has_clauses_of_level_7(&self) -> bool {
-        let is_new = |column: &Column| {
-            column.serves_index
-                || column.declared.is_some() && column.needs_spanner_clauses()
-                || column.declared.is_some_and(|of| of.base.needs_level_7())
-                || column.has_all_letters && (column.generated.is_some() || !self.checks.is_empty())
-        };
-        let is_tuned = !self.synonyms.is_empty()
-            || !self.options.is_empty()
-            || self.indexes.iter().any(|index| !index.options.is_empty());
-        self.materialized.is_some()
-            || is_tuned && self.dialect() == Dialect::Postgres
-            || !self.unproven.is_empty()
-            || self.restricted.iter().any(|(_, conduct)| conduct.needs_level_7())
-            || self.columns.iter().any(is_new)
     }
 }
 

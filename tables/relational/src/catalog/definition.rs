@@ -5,9 +5,7 @@
 
 use super::clauses::{Commented, Conduct, Materialized, Shape};
 use super::codec::{is_default, sorted};
-use super::meaning::{has_mark_8, is_marked};
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8};
 use super::spelling::Spellings;
 use super::stream::Watch;
 use super::vectors::Vectors;
@@ -209,13 +207,6 @@ impl Column {
         }
     }
 
-    /// Whether a level 2 record can express all of the column's properties, ignoring its type.
-    fn is_plain(&self) -> bool {
-        let bare = Column::new(self.id, &self.name, self.data_type, self.not_null);
-        let Column { unchecked, options, unknown, .. } = self.clone();
-        *self == Column { unchecked, options, unknown, ..bare }
-    }
-
     /// Whether the values are timestamps, or arrays of them.
     pub fn has_timestamps(&self) -> bool {
         matches!(self.data_type, Type::Timestamp | Type::Array(Element::Timestamp))
@@ -322,31 +313,6 @@ impl Column {
     /// Returns the defaults that the column gets back if the check of its stored rows fails.
     pub(crate) fn former_defaults(&self) -> Option<&Defaults> {
         self.unchecked.as_ref()?.defaults.as_deref()
-    }
-
-    /// Whether the column has a property of level 4.
-    fn needs_level_4(&self) -> bool {
-        self.has_future()
-            || self.proto.is_some()
-            || self.vector_length.is_some()
-            || self.former_defaults().is_some()
-    }
-
-    /// Whether the column has a property of level 5.
-    fn needs_level_5(&self) -> bool {
-        self.has_nanos
-            || self.is_tokenlist()
-            || self.fields.is_some()
-            || (self.sequence.is_some() && self.default.is_some())
-    }
-
-    /// Whether the column has a property of level 6.
-    fn needs_level_6(&self) -> bool {
-        self.precision.is_some()
-            || self.declared.is_some()
-            || self.synonym.is_some()
-            || self.has_mixed_arrays
-            || self.keeps_whole_types()
     }
 
     /// Whether the column is known to be non-NULL in every stored row.
@@ -482,13 +448,6 @@ impl Index {
     /// Whether some rows may have no entry.
     pub fn is_sparse(&self) -> bool {
         self.null_filtered || !self.filter.is_empty()
-    }
-
-    /// Whether `WHERE` omits other rows than `NULL_FILTERED` does.
-    fn has_own_filter(&self) -> bool {
-        let is_implied =
-            |id: &u32| self.null_filtered && self.key.iter().any(|part| part.column == *id);
-        !self.filter.iter().all(is_implied)
     }
 }
 
@@ -694,58 +653,13 @@ impl Definition {
         }
     }
 
-    /// Returns the encoding level required by the table's columns, constraints and other parts.
-    /// Ordinary indexes are ignored here because they need only level 2, which is the minimum for
-    /// any JSON record.
-    pub fn level(&self) -> u32 {
-        let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.needs_level_8() {
-            LEVEL_8
-        } else if !self.key_ids.is_empty()
-            || !self.old_keys.is_empty()
-            || self.has_clauses_of_level_7()
-            || self.all_formulas().any(|formula| is_marked(&formula.text))
-        {
-            LEVEL_7
-        } else if self.needs_level_6() {
-            LEVEL_6
-        } else if self.needs_level_5() {
-            LEVEL_5
-        } else if self.columns.iter().any(Column::needs_level_4)
-            || self.indexes.iter().any(is_in_own_table)
-        {
-            LEVEL_4
-        } else if self.has_only_columns() {
-            self.columns.iter().map(|column| column.data_type.level()).max().unwrap_or(1)
-        } else {
-            LEVEL_3
-        }
-    }
-
-    /// Whether a program below level 8 would compute other values for the table.
-    fn needs_level_8(&self) -> bool {
-        self.all_formulas().any(|formula| has_mark_8(&formula.text))
-            || self.columns.iter().any(|column| column.has_collation_c && column.has_all_letters)
-            || self.columns.iter().any(|of| of.declared.is_none() && of.data_type.holds_time())
-            || self.nulled_in_googlesql().next().is_some()
-            || self.columns.iter().any(|column| column.declared.is_some_and(Declared::is_vector))
-            || self.indexes.iter().any(|index| index.vectors.is_some())
-    }
-
-    /// The columns of keys with `ON DELETE SET NULL`. Dumps of level 7 drop the clause in GoogleSQL.
+    /// The columns of keys with `ON DELETE SET NULL`.
     pub(crate) fn nulled_in_googlesql(&self) -> impl Iterator<Item = &Column> {
         let sets_null = |key: &&ForeignKey| {
             self.conduct(key).action(key, true) == super::clauses::Action::SetNull
         };
         let ids = self.foreign_keys.iter().filter(sets_null).flat_map(|key| &key.columns);
         ids.filter_map(|id| self.column(*id)).filter(|column| column.declared.is_none())
-    }
-
-    /// Whether a program below level 6 would write, change or dump the table wrongly.
-    fn needs_level_6(&self) -> bool {
-        self.columns.iter().any(Column::needs_level_6)
-            || self.indexes.iter().any(|index| index.is_constraint)
-            || self.names().any(|name| !name.is_ascii())
     }
 
     /// The id in the keys of the table, or of one of its indexes (Z14).
@@ -786,29 +700,9 @@ impl Definition {
             .chain(self.unique_constraints().map(|index| &index.name))
     }
 
-    /// Whether a program below level 5 would read or write the table wrongly.
-    fn needs_level_5(&self) -> bool {
-        self.is_loose
-            || self.parent_rule.is_some()
-            || !self.watches.is_empty()
-            || self.columns.iter().any(Column::needs_level_5)
-            || self.indexes.iter().any(Index::has_own_filter)
-    }
-
     /// Adds or removes the need for a parent row, without a check of the stored rows.
     pub(crate) fn set_loose(&mut self, is_loose: bool) {
         (self.is_loose, self.parent_rule) = (is_loose, None);
-    }
-
-    /// Whether the table has no constraints, expressions or other level 3 features.
-    fn has_only_columns(&self) -> bool {
-        self.checks.is_empty()
-            && self.foreign_keys.is_empty()
-            && self.synonyms.is_empty()
-            && self.deletion.is_none()
-            && !self.key.is_empty()
-            && self.columns.iter().all(Column::is_plain)
-            && self.indexes.iter().all(|index| !index.is_managed)
     }
 
     /// Whether writers must evaluate expressions.
@@ -884,7 +778,7 @@ impl Definition {
         let keys = plain
             .foreign_keys
             .iter_mut()
-            .filter(|key| key.on_delete != OnDelete::Cascade && !self.conduct(key).needs_level_7());
+            .filter(|key| key.on_delete != OnDelete::Cascade && self.conduct(key).only_restricts());
         keys.for_each(|key| key.phase = Phase::Public);
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);

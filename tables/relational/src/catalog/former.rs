@@ -11,7 +11,7 @@
 
 use super::changes::Changes;
 use super::record::Needs;
-use super::store::{Head, SWITCHED, Stored, ZONED};
+use super::store::{Head, Stored};
 use super::{Object, Objects, Switch};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -82,25 +82,15 @@ impl Head {
     /// The head also gets the levels of the former parts, because a backup may restore them.
     pub(super) fn set_former(&mut self, former: Former) {
         let objects = former.objects.iter().map(|object| object.needs);
-        let zone = former.time_zone.as_ref().map(|_| ZONED);
-        let switches = former.switches.first().map(|_| SWITCHED);
-        self.needs = objects.chain(zone).chain(switches).chain(self.needs).reduce(Needs::and);
+        self.needs = objects.chain(self.needs).reduce(Needs::and);
         self.former = Some(former);
-    }
-
-    pub(super) fn take_former(&mut self) -> Option<Former> {
-        let former = self.former.take()?;
-        if self.has_only_zone() {
-            self.needs = self.time_zone.as_ref().map(|_| ZONED);
-        }
-        Some(former)
     }
 }
 
 impl Stored {
     /// Gives the catalog the objects and options of a timestamp, for use in a copy.
     pub(crate) fn with_objects_at(mut self, at: Timestamp) -> Stored {
-        let Some(former) = self.head.take_former() else { return self };
+        let Some(former) = self.head.former.take() else { return self };
         if at < former.until {
             self.objects = former.objects(&self.objects);
             for switch in Switch::ALL {
@@ -117,17 +107,16 @@ impl Stored {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::encoding::Prefix;
 
     #[test]
     fn a_stored_head_gives_the_objects_before_its_timestamp() {
         let row = include_str!("../../../../tests/levels/announced/head.txt").trim_end();
         let head = Head::decode(row.as_bytes()).expect("it is whole");
         let mut rewritten = head.clone();
-        let former = rewritten.take_former().expect("a change is announced");
+        let former = rewritten.former.take().expect("a change is announced");
         assert_eq!(rewritten, Head { next_id: 4, ..Head::default() });
         rewritten.set_former(former);
-        assert_eq!(Head::decode(&rewritten.encode(Prefix::MAIN)), Ok(head.clone()));
+        assert_eq!(Head::decode(&rewritten.encode()), Ok(head.clone()));
 
         let created = Object::new(3, "sales", crate::catalog::ObjectKind::Schema);
         let stored = Stored { head, objects: [created].into_iter().collect(), ..Stored::default() };

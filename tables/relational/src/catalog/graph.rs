@@ -130,20 +130,6 @@ impl Label {
 }
 
 impl Graph {
-    /// Whether it has a clause that programs of level 7 would drop or misread.
-    pub(crate) fn needs_level_8(&self) -> bool {
-        let has_options = |label: &Label| {
-            label.options.is_some() || label.properties.iter().any(|of| of.options.is_some())
-        };
-        self.options.is_some()
-            || self.elements.iter().any(|table| {
-                table.is_view
-                    || table.options.is_some()
-                    || table.dynamic() != [None, None]
-                    || table.labels.iter().any(has_options)
-            })
-    }
-
     /// The statement that creates the graph.
     pub(super) fn statement(&self, name: &str) -> String {
         let mut text = format!("CREATE PROPERTY GRAPH {}", quoted_name(name));

@@ -9,9 +9,8 @@
 //! and later. A missing definition means that the table does not exist at that time. A record
 //! without `after` is kept until the dropped table's rows are deleted.
 //!
-//! A record is written in the [level 1](super::v1) encoding if that encoding can express it. All
-//! other records are JSON, which begins with `{` and needs level 2 or newer. A reader preserves
-//! fields that it does not know (E7).
+//! A record is stored as JSON. A reader preserves fields that it does not know (E7). A row that does
+//! not begin with `{` has the encoding of [level 1](super::v1).
 
 use super::definition::{Definition, Unknown};
 use super::v1;
@@ -19,25 +18,6 @@ use crate::{Error, Result};
 use proto::{codec, level};
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
-
-/// The lowest encoding level at which records are stored as JSON.
-pub const LEVEL: u32 = 2;
-/// The encoding level that introduced constraints, formulas and [objects](super::object).
-pub const LEVEL_3: u32 = 3;
-/// The encoding level that introduced roles, default time zones, protocol buffer types, vector
-/// lengths, checks for future timestamps, the former defaults of checked columns, and indexes that
-/// are interleaved in their own table.
-pub const LEVEL_4: u32 = 4;
-/// The encoding level that introduced [switches](super::Switch), nanoseconds, change streams,
-/// functions, and search and vector indexes.
-pub(crate) const LEVEL_5: u32 = 5;
-/// The encoding level at which stored expressions can use the names of protocol buffer types. It
-/// also introduced precisions, `UNIQUE` constraints, ascending sequences and names in any script.
-pub(crate) const LEVEL_6: u32 = 6;
-/// The encoding level at which stored texts can have a [mark](super::meaning), and tables key ids.
-pub(crate) const LEVEL_7: u32 = 7;
-/// The encoding level at which texts in PostgreSQL's dialect can have a mark, and columns a collation.
-pub(crate) const LEVEL_8: u32 = 8;
 
 /// The levels that a program must support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +29,9 @@ pub struct Needs {
 }
 
 impl Needs {
+    /// What every program supports.
+    pub(crate) const LEAST: Needs = Needs { read: level::OLDEST, write: level::OLDEST };
+
     /// Combines two requirements by taking the higher read level and the higher write level.
     pub(super) fn and(self, other: Needs) -> Needs {
         Needs { read: self.read.max(other.read), write: self.write.max(other.write) }
@@ -81,10 +64,7 @@ struct Header {
 impl Record {
     /// Creates a record.
     pub fn new(before: Option<Definition>, from: Timestamp, after: Option<Definition>) -> Record {
-        let levels = before.iter().chain(&after).map(Definition::level);
-        let level = levels.fold(LEVEL, u32::max);
-        let needs = Needs { read: level, write: level };
-        Record { needs, before, from, after, unknown: Unknown::new() }
+        Record { needs: Needs::LEAST, before, from, after, unknown: Unknown::new() }
     }
 
     /// Marks this record as a copy of `original`. If only a newer program may write the original
@@ -106,15 +86,9 @@ impl Record {
         self.after.as_ref().or(self.before.as_ref())
     }
 
-    /// Returns the level that the record needs, and the encoded record.
-    pub fn encode(&self) -> (u32, Vec<u8>) {
-        match v1::descriptor(self).filter(|_| self.needs.write <= level::NEWEST) {
-            Some(descriptor) => (1, codec::encode(&descriptor)),
-            None => {
-                let json = serde_json::to_vec(self).expect("a record has text keys only");
-                (self.needs.read.max(self.needs.write), json)
-            }
-        }
+    /// Encodes the record.
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("a record has text keys only")
     }
 
     /// Decodes a record.

@@ -16,8 +16,7 @@ use super::changes::Changes;
 use super::codec::{is_default, sorted};
 use super::former::Former;
 use super::object::{Object, Objects};
-use super::record::LEVEL_6;
-use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
+use super::record::{Needs, Record, unreadable};
 use super::repair;
 use super::timeline::Timeline;
 use super::{Dialect, Switch};
@@ -34,8 +33,8 @@ use std::sync::{Arc, OnceLock};
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Snapshot};
 
-/// The catalog head, which is the row that every schema change rewrites. As long as the `main`
-/// database has no options, its head uses the level 1 encoding, which holds only `next_id`.
+/// The catalog head, which is the row that every schema change rewrites. It is stored as JSON.
+/// In the encoding of level 1, it holds only `next_id`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
     /// The id to assign to the next new table, index, constraint or object.
@@ -58,7 +57,7 @@ pub struct Head {
     /// What an announced change replaces.
     #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
     pub(crate) former: Option<Former>,
-    /// Set while a transaction with DDL commits (level 7).
+    /// Set while a transaction with DDL commits.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) pause: Option<Pause>,
     /// [`Switch::SnapshotIsolation`].
@@ -81,13 +80,6 @@ pub(crate) struct Pause {
     needs: Option<Needs>,
 }
 
-/// The levels required by a head that sets `default_time_zone`. An older program would ignore the
-/// option, and evaluate expressions in the wrong time zone.
-pub(super) const ZONED: Needs = Needs { read: LEVEL_4, write: LEVEL_4 };
-
-/// The levels required by a head in which a [`Switch`] is on. An older program would ignore it.
-pub(super) const SWITCHED: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
-
 impl Default for Head {
     fn default() -> Head {
         Head {
@@ -107,28 +99,14 @@ impl Default for Head {
 }
 
 impl Head {
-    /// Sets the default time zone, and the levels that the head then needs. Removing the time zone
-    /// keeps the levels if fields written by newer programs may need them.
+    /// Sets the default time zone.
     #[must_use]
     pub(super) fn in_zone(self, time_zone: Option<String>) -> Head {
-        let needs = match (&time_zone, self.needs) {
-            (Some(_), needs) => Some(needs.map_or(ZONED, |needs| needs.and(ZONED))),
-            (None, needs) => needs.filter(|needs| *needs != ZONED || !self.has_only_zone()),
-        };
-        Head { needs, time_zone, ..self }
+        Head { time_zone, ..self }
     }
 
     fn without_pause(self) -> Head {
         Head { pause: None, needs: self.pause.map_or(self.needs, |pause| pause.needs), ..self }
-    }
-
-    /// Whether nothing but the time zone can need a level.
-    pub(super) fn has_only_zone(&self) -> bool {
-        self.dialect == Dialect::GoogleSql
-            && self.former.is_none()
-            && !self.snapshot_isolation
-            && !self.strict
-            && self.unknown.is_empty()
     }
 
     /// Whether an option is on.
@@ -139,28 +117,18 @@ impl Head {
         }
     }
 
-    /// Sets or removes an option, and the levels that it needs.
+    /// Sets or removes an option.
     #[must_use]
     pub(super) fn switched(mut self, switch: Switch, is_on: bool) -> Head {
-        let was_on = self.has(switch);
         match switch {
             Switch::Strict => self.strict = is_on,
             Switch::SnapshotIsolation => self.snapshot_isolation = is_on,
         }
-        if is_on {
-            self.needs = Some(self.needs.map_or(SWITCHED, |needs| needs.and(SWITCHED)));
-        } else if was_on && self.has_only_zone() {
-            self.needs = self.time_zone.as_ref().map(|_| ZONED);
-        }
         self
     }
 
-    pub(crate) fn encode(&self, prefix: Prefix) -> Vec<u8> {
-        let is_plain = self.needs.is_none() && self.time_zone.is_none() && self.has_only_zone();
-        match prefix {
-            Prefix::MAIN if is_plain => codec::encode(&self.next_id),
-            _ => serde_json::to_vec(self).expect("a head has text keys only"),
-        }
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("a head has text keys only")
     }
 
     /// Decodes a head.
@@ -409,15 +377,11 @@ impl Locked {
         loaded.map(drop).map_err(|error| error.within("the change would damage the catalog"))
     }
 
-    /// Writes the head with a pause. An older program would ignore that, so it cannot read the head.
+    /// Writes the head with a pause.
     pub(crate) fn write_pause(&self, txn: &ReadWrite, from: Timestamp, until: Timestamp) {
-        let (head, level) = (self.stored.head.clone().without_pause(), super::record::LEVEL_7);
-        let head = Head {
-            pause: Some(Pause { from, until, needs: head.needs }),
-            needs: Some(Needs { read: level, write: level }),
-            ..head
-        };
-        txn.put(head_key(self.prefix), head.encode(self.prefix).into());
+        let head = self.stored.head.clone().without_pause();
+        let head = Head { pause: Some(Pause { from, until, needs: head.needs }), ..head };
+        txn.put(head_key(self.prefix), head.encode().into());
     }
 
     /// Writes the changed records and [objects](Objects), and the head.
@@ -429,7 +393,7 @@ impl Locked {
     /// previous change, which must be in effect.
     pub(crate) fn write_from(&self, txn: &ReadWrite, changes: &Changes, from: Timestamp) {
         let mut head = self.stored.head.clone().without_pause();
-        for id in head.take_former().into_iter().flat_map(|former| former.counters) {
+        for id in head.former.take().into_iter().flat_map(|former| former.counters) {
             counter::restart(txn, self.prefix, id, self.stored.objects.by_id(id));
         }
         if let Some((switch, is_on)) = self.switch.get() {
@@ -444,8 +408,7 @@ impl Locked {
 /// Writes the catalog of a new database.
 pub fn create(txn: &ReadWrite, prefix: Prefix, name: &str, changes: &Changes) {
     let dialect = changes.dialect;
-    let needs = (dialect == Dialect::Postgres).then_some(Needs { read: LEVEL_6, write: LEVEL_6 });
-    let head = Head { name: name.to_owned(), dialect, needs, ..Head::default() };
+    let head = Head { name: name.to_owned(), dialect, ..Head::default() };
     write(txn, prefix, head, changes, None);
 }
 
@@ -467,7 +430,7 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former:
     for (id, record) in &changes.records {
         let key = record_key(prefix, *id);
         match record {
-            Some(record) => txn.put(key, record.encode().1.into()),
+            Some(record) => txn.put(key, record.encode().into()),
             None => txn.delete(key),
         }
     }
@@ -499,7 +462,7 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former:
     if let Some(former) = former {
         head.set_former(former);
     }
-    txn.put(head_key(prefix), head.encode(prefix).into());
+    txn.put(head_key(prefix), head.encode().into());
 }
 
 #[cfg(test)]
@@ -507,54 +470,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_heads_with_a_time_zone_have_other_bytes() {
+    fn heads_of_all_levels_are_read() {
         let plain = Head { next_id: 7, ..Head::default() };
-        let shop = Head { name: "shop".into(), ..plain.clone() };
-        let bytes = br#"{"next_id":7,"name":"shop"}"#;
-        let other = Prefix::from_bits(7);
-        assert_eq!(plain.encode(Prefix::MAIN), codec::encode(&7_u32));
-        assert_eq!(shop.encode(other), bytes);
-        for (head, prefix) in [(plain, Prefix::MAIN), (shop, other)] {
-            let zoned = head.clone().in_zone(Some("Asia/Tokyo".into()));
-            let written = zoned.encode(prefix);
-            assert_eq!(Head::decode(&written), Ok(zoned.clone()));
-            let text = String::from_utf8(written).expect("it is JSON");
-            assert!(text.contains(r#""needs":{"read":4,"write":4},"time_zone":"Asia/Tokyo""#));
-            assert_eq!(zoned.in_zone(None), head, "the bytes are as before");
-            let newer = text.replace("\"read\":4", "\"read\":99");
-            assert!(Head::decode(newer.as_bytes()).is_err());
-        }
+        assert_eq!(Head::decode(&codec::encode(&7_u32)), Ok(plain.clone()));
+        let shop = Head { name: "shop".into(), ..plain };
+        assert_eq!(shop.encode(), br#"{"next_id":7,"name":"shop"}"#);
+        let zoned = shop.in_zone(Some("Asia/Tokyo".into()));
+        assert_eq!(Head::decode(&zoned.encode()), Ok(zoned));
+        assert!(Head::decode(br#"{"next_id":7,"needs":{"read":99,"write":99}}"#).is_err());
     }
 
     #[test]
-    fn a_switch_needs_level_5_only_while_it_is_on() {
+    fn stored_switches_are_read() {
         let mut rows = include_str!("../../../../tests/levels/5/rows.txt").lines();
-        let plain = Head { next_id: 7, ..Head::default() };
         for switch in Switch::ALL {
-            for head in [plain.clone(), plain.clone().in_zone(Some("Asia/Tokyo".into()))] {
+            for zone in [None, Some("Asia/Tokyo".to_owned())] {
                 let (_, row) = rows.next().and_then(|line| line.split_once(' ')).expect("a row");
-                let on = head.clone().switched(switch, true);
-                assert_eq!(on.encode(Prefix::MAIN), row.as_bytes());
                 let stored = Head::decode(row.as_bytes()).expect("it is whole");
-                assert!(stored.has(switch) && !head.has(switch));
-                assert_eq!(stored.clone().in_zone(None).needs, Some(SWITCHED));
-                assert_eq!(stored.switched(switch, false), head);
+                assert_eq!(stored.encode(), row.as_bytes());
+                let head =
+                    Head { next_id: 7, needs: stored.needs, ..Head::default() }.in_zone(zone);
+                assert_eq!(stored, head.switched(switch, true));
             }
-        }
-    }
-
-    #[test]
-    fn a_time_zone_lowers_no_other_need() {
-        for (other, together) in [((2, 2), (4, 4)), ((4, 9), (4, 9)), ((3, 3), (4, 4))] {
-            let text = format!(
-                r#"{{"next_id":7,"needs":{{"read":{},"write":{}}},"owner":"ann"}}"#,
-                other.0, other.1
-            );
-            let head = Head::decode(text.as_bytes()).expect("it is whole");
-            let zoned = head.in_zone(Some("Asia/Tokyo".into()));
-            let needs = Some(Needs { read: together.0, write: together.1 });
-            assert_eq!(zoned.needs, needs);
-            assert_eq!(zoned.in_zone(None).needs, needs, "`owner` may need it");
         }
     }
 }

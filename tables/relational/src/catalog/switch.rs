@@ -1,6 +1,6 @@
 //! The options of a database that are either on or off.
 
-/// An option that is either on or off. Each needs level 5 while it is on.
+/// An option that is either on or off.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Switch {

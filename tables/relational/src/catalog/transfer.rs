@@ -52,7 +52,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
     let mut writes = vec![main_head(Head { next_id, ..restored.head })];
     for (id, record) in restored.records {
         if let Some(adopted) = adopted(&record, at) {
-            writes.push(write(record_key(Prefix::MAIN, id), adopted.encode().1));
+            writes.push(write(record_key(Prefix::MAIN, id), adopted.encode()));
         }
     }
     for object in restored.objects.with_gap(at, now).iter() {
@@ -76,7 +76,7 @@ pub fn without_policies(prefix: Prefix, rows: &[Row]) -> Result<Vec<Row>> {
             && let Some(row) = changed.iter_mut().find(|row| row.key == key)
         {
             let new = Record::new(off(&record.before), record.from, off(&record.after));
-            row.value = new.copy_of(&record).encode().1.into();
+            row.value = new.copy_of(&record).encode().into();
         }
     }
     Ok(changed)
@@ -115,12 +115,12 @@ fn moved(
 ) -> Vec<Write> {
     let Stored { head, records, objects } = stored.clone();
     let head = Head { name: name.to_owned(), dropped: None, ..head };
-    let mut writes = vec![write(head_key(prefix), head.encode(prefix))];
+    let mut writes = vec![write(head_key(prefix), head.encode())];
     for (id, record) in records {
         let Some(old) = adopted(&record, at) else { continue };
         let after = old.after.clone().map(change);
         let record = Record::new(old.before.clone(), old.from, after).copy_of(&old);
-        writes.push(write(record_key(prefix, id), record.encode().1));
+        writes.push(write(record_key(prefix, id), record.encode()));
     }
     let objects =
         objects.iter().map(|object| write(object_key(prefix, object.id), object.encode()));
@@ -143,7 +143,7 @@ pub(crate) fn settle(
     let Stored { head, records, objects } = stored.with_objects_at(at);
     let settled = |(id, record): (u32, Arc<Record>)| Write {
         key: record_key(prefix, id),
-        value: adopted(&record, at).map(|record| record.encode().1.into()),
+        value: adopted(&record, at).map(|record| record.encode().into()),
     };
     let mut writes: Vec<Write> = records.into_iter().map(settled).collect();
     let now = rows.iter().map(|row| row.written).max().unwrap_or(at);
@@ -156,7 +156,7 @@ pub(crate) fn settle(
     let name = (!is_dropped).then(|| head.name.clone());
     let dropped = is_dropped.then_some(Timestamp::MIN);
     let head = Head { dropped, ..head };
-    writes.push(write(head_key(prefix), head.encode(prefix)));
+    writes.push(write(head_key(prefix), head.encode()));
     Ok((name, writes))
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn is_dropped(head: &Head, at: Timestamp) -> bool {
 }
 
 fn main_head(head: Head) -> Write {
-    write(head_key(Prefix::MAIN), head.encode(Prefix::MAIN))
+    write(head_key(Prefix::MAIN), head.encode())
 }
 
 fn write(key: Key, row: Vec<u8>) -> Write {
@@ -185,7 +185,7 @@ mod tests {
             let table = Some(table(*id, &format!("t{id}")));
             let record =
                 if *live { Record::new(None, *at, table) } else { Record::new(table, *at, None) };
-            write(record_key(Prefix::MAIN, *id), record.encode().1)
+            write(record_key(Prefix::MAIN, *id), record.encode())
         };
         let head = write(head_key(Prefix::MAIN), codec::encode(&next_id));
         [head].into_iter().chain(tables.iter().map(record)).map(row).collect()

@@ -1,8 +1,4 @@
-//! The frozen level 1 format for catalog rows, which encodes a table with [`codec`](proto::codec).
-//!
-//! A record is still written in this encoding if it has only one definition, without indexes or
-//! other features from newer levels. So `CREATE TABLE` and `DROP TABLE` work while older programs
-//! use the universe.
+//! Reads catalog rows of level 1, which encode a table with [`codec`](proto::codec).
 
 use super::definition;
 use super::definition::{Column, Definition, KeyColumn};
@@ -171,52 +167,4 @@ impl From<Descriptor> for Record {
             TableState::Dropping { until } => Record::new(Some(table), until, None),
         }
     }
-}
-
-/// Returns the record in the level 1 format, if that format can express it.
-pub fn descriptor(record: &Record) -> Option<Descriptor> {
-    let (table, state) = match (&record.before, &record.after) {
-        (None, Some(table)) => (table, TableState::Live { from: record.from }),
-        (Some(table), None) => (table, TableState::Dropping { until: record.from }),
-        _ => return None,
-    };
-    let ids = table.columns.iter().map(|column| column.id);
-    let is_plain = table.level() == 1
-        && table.indexes.is_empty()
-        && table.options.is_empty()
-        && table.spellings.is_empty()
-        && table.unknown.is_empty()
-        && record.unknown.is_empty()
-        && table.next_column == ids.max().unwrap_or(0) + 1
-        && table
-            .columns
-            .iter()
-            .all(|c| c.unchecked.is_none() && c.options.is_empty() && c.unknown.is_empty());
-    if !is_plain {
-        return None;
-    }
-    let place = |id: u32| table.columns.iter().position(|column| column.id == id);
-    let key =
-        table.key.iter().map(|part| Some(KeyPart { column: place(part.column)?, desc: part.desc }));
-    let column = |c: &Column| ColumnDescriptor {
-        id: c.id,
-        name: c.name.clone(),
-        data_type: c.data_type,
-        not_null: c.not_null,
-    };
-    let interleave = table.parent.map(|interleave| Interleave {
-        parent: interleave.parent,
-        on_delete: match interleave.on_delete {
-            definition::OnDelete::Cascade => OnDelete::Cascade,
-            definition::OnDelete::NoAction => OnDelete::NoAction,
-        },
-    });
-    Some(Descriptor {
-        id: table.id,
-        name: table.name.clone(),
-        columns: table.columns.iter().map(column).collect(),
-        key: key.collect::<Option<_>>()?,
-        interleave,
-        state,
-    })
 }

@@ -47,8 +47,6 @@ pub struct Draft<'c> {
     pub(super) is_strict: bool,
     /// Whether a transaction does the work on stored rows itself (G30).
     pub(crate) is_transactional: bool,
-    /// Whether the servers cannot have level 8, which the entries of a vector index need.
-    pub(crate) lacks_level_8: bool,
     /// The table that it must write anew, perhaps with a column and the expression for its values.
     pub(crate) rewritten: Option<(u32, Option<(u32, String)>)>,
     first_id: u32,
@@ -80,7 +78,6 @@ impl<'c> Draft<'c> {
             older_uses: Arc::default(),
             is_strict: false,
             is_transactional: false,
-            lacks_level_8: false,
             rewritten: None,
             first_id: next_id,
             next_id,

@@ -228,14 +228,7 @@ impl Draft<'_> {
     /// Replaces a role's contents. `object` has the id 0 if the role is new.
     fn set_role(&mut self, object: Object, role: Role) {
         let id = if object.id == 0 { self.take_id() } else { object.id };
-        // An older program would write these grants to a dump, and then refuse to load it.
-        let is_new = |grant: &Grant| {
-            grant.privilege != Privilege::Usage
-                && self.object_by_id(grant.on).is_some_and(|on| on.sequence().is_some())
-        };
-        let needs_level_6 = role.grants.iter().any(is_new);
-        let object =
-            Object { id, kind: ObjectKind::Role(role), ..object }.at_level_6(needs_level_6);
+        let object = Object { id, kind: ObjectKind::Role(role), ..object };
         self.objects.insert(id, Some(object));
     }
 }
@@ -254,7 +247,6 @@ mod tests {
     use super::super::tests::table;
     use super::*;
     use crate::Prefix;
-    use crate::catalog::record::LEVEL_4;
     use crate::catalog::{Catalog, Record, Statements};
     use truetime::Timestamp;
 
@@ -283,7 +275,6 @@ mod tests {
         statements.iter().try_for_each(|statement| draft.apply(statement))?;
         assert!(draft.is_empty() || !draft.counts_at_once());
         let changes = draft.finish(Timestamp::MIN);
-        assert!(changes.objects.is_empty() || changes.level() == LEVEL_4);
         let mut catalog = catalog.clone();
         catalog.objects = changes.objects.into_values().flatten().collect();
         Ok(Statements::new(&catalog).all().into_iter().filter(|s| s.contains("ROLE")).collect())

@@ -8,7 +8,6 @@ use super::edit::{ObjectEdit, SequenceOption, TableEdit};
 use crate::catalog::clauses::{Conduct, Shape};
 use crate::catalog::codec::is_default;
 use crate::catalog::graph::Graph;
-use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::vectors::Vectors;
 use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
@@ -514,13 +513,6 @@ impl ColumnDefinition {
             || self.sequence.is_some()
             || self.identity.is_some()
     }
-
-    fn needs_level_6(&self) -> bool {
-        self.precision.is_some()
-            || self.declared.is_some()
-            || self.ascends
-            || self.synonym.is_some()
-    }
 }
 
 /// A `CREATE INDEX` statement.
@@ -759,80 +751,6 @@ impl Change {
             _ => None,
         }
     }
-
-    pub(crate) fn is_vector_index(&self) -> bool {
-        matches!(self, Change::CreateVectorIndex(..))
-    }
-
-    /// Whether programs below level 6 cannot read the change, or would overlook a part of it.
-    pub fn needs_level_6(&self) -> bool {
-        use TableChange as T;
-        match self {
-            Change::CreateTable(table) => {
-                !table.uniques.is_empty()
-                    || table.columns.iter().any(ColumnDefinition::needs_level_6)
-            }
-            Change::AlterTable { clauses, .. } if clauses.if_exists => true,
-            Change::AlterTable { change, .. } => match change {
-                T::AddColumn { column, .. } | T::AlterColumn(column) => column.needs_level_6(),
-                other => matches!(
-                    other,
-                    T::AddUnique(_)
-                        | T::SetNotNull { .. }
-                        | T::SetType(_)
-                        | T::SetOnUpdate { .. }
-                        | T::AddPrimaryKey(_)
-                        | T::ReplaceKey { .. }
-                ),
-            },
-            Change::CreateObject(object) => object.clauses.ascends,
-            Change::Grant(GrantOrRevoke {
-                what: Granted::Privileges { kind: ElementKind::Sequence, privileges, .. },
-                ..
-            }) => privileges.iter().any(|(privilege, _)| *privilege != Privilege::Usage),
-            other => matches!(other, Change::DropTableAndIndexes { .. }),
-        }
-    }
-
-    /// Whether programs below level 5 cannot read the change.
-    pub fn needs_level_5(&self) -> bool {
-        use Change as C;
-        match self {
-            C::DropObject { what: kind, .. }
-            | C::Grant(GrantOrRevoke { what: Granted::Privileges { kind, .. }, .. }) => {
-                kind.level() >= LEVEL_5
-            }
-            C::CreateTable(_) | C::AlterTable { .. } | C::CreateIndex(_) | C::CreateObject(_) => {
-                self.clauses().is_some_and(Clauses::are_stored)
-            }
-            C::DropTable { .. }
-            | C::AlterIndex(_)
-            | C::DropIndex { .. }
-            | C::AlterSequence { .. }
-            | C::SetTimeZone(_)
-            | C::CreateRole(_)
-            | C::DropRole(_)
-            | C::DropRoleIfExists(_)
-            | C::Grant(_)
-            | C::CreateBundle(_)
-            | C::AlterBundle(_)
-            | C::DropBundle => false,
-            C::DropTableAndIndexes { .. }
-            | C::Edit(..)
-            | C::RenameTables(_)
-            | C::SetInterleave { .. }
-            | C::SetNumberedDefault { .. }
-            | C::SetOptions(..)
-            | C::CreateLocalityGroup(..)
-            | C::CreateSearchIndex(_)
-            | C::CreateVectorIndex(..)
-            | C::RebuildIndex(_)
-            | C::CreateStream { .. }
-            | C::AlterStream { .. }
-            | C::CreateGraph { .. }
-            | C::CreateFunction { .. } => true,
-        }
-    }
 }
 
 impl Clauses {
@@ -842,7 +760,7 @@ impl Clauses {
             || self.vectors.is_some()
             || self.if_exists
             || self.ascends
-            || self.need_level_7()
+            || !self.counting.is_empty()
     }
 
     /// Whether the clauses add something to a table's definition, or depend on it.
@@ -857,13 +775,6 @@ impl Clauses {
             || self.is_loose
             || !self.restricts.is_empty()
             || !self.options.is_empty()
-    }
-
-    pub(super) fn need_level_7(&self) -> bool {
-        self.is_unproven
-            || self.shape.is_some()
-            || !self.counting.is_empty()
-            || self.restricts.iter().any(|conduct| conduct.needs_level_7())
     }
 
     /// Notes a spelling that strict mode refuses.

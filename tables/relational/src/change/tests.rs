@@ -35,11 +35,11 @@ impl Schema {
 
     /// Applies statements as one change. Returns whether it takes effect immediately, and the level
     /// it needs.
-    fn change(&mut self, statements: &[Change]) -> Result<(bool, u32)> {
+    fn change(&mut self, statements: &[Change]) -> Result<bool> {
         self.with(|draft| statements.iter().try_for_each(|statement| draft.apply(statement)))
     }
 
-    fn with(&mut self, work: impl Fn(&mut Draft<'_>) -> Result<()>) -> Result<(bool, u32)> {
+    fn with(&mut self, work: impl Fn(&mut Draft<'_>) -> Result<()>) -> Result<bool> {
         self.at += 100;
         let at = Timestamp::from_micros(self.at);
         let catalog = self.timeline.last().clone();
@@ -48,12 +48,11 @@ impl Schema {
         let at_once = draft.counts_at_once();
         let from = if at_once { Timestamp::MIN } else { at.plus_micros(50) };
         let changes = draft.finish(from);
-        let level = changes.level();
         self.stored.head.next_id = changes.next_id;
         for (id, record) in changes.records {
             match record {
                 Some(record) => {
-                    let bytes = record.encode().1;
+                    let bytes = record.encode();
                     self.stored.set(id, Some(Record::decode(&bytes).expect("own bytes")));
                 }
                 None => drop(self.stored.records.remove(&id)),
@@ -61,7 +60,7 @@ impl Schema {
         }
         let records: Vec<Record> = self.stored.all_records();
         self.timeline = Timeline::new(Prefix::MAIN, at, &records)?;
-        Ok((at_once, level))
+        Ok(at_once)
     }
 
     fn refusal(&mut self, statement: Change) -> String {
@@ -105,9 +104,9 @@ fn alter(name: &str, change: TableChange) -> Change {
 #[test]
 fn an_index_lives_through_its_phases() {
     let mut schema = Schema::new();
-    assert_eq!(schema.change(&[create("t", None)]), Ok((true, 1)), "readable by the first release");
+    assert_eq!(schema.change(&[create("t", None)]), Ok(true), "readable by the first release");
     let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
-    assert_eq!(schema.change(&[by_c]), Ok((false, 2)));
+    assert_eq!(schema.change(&[by_c]), Ok(false));
     let phase = |schema: &Schema| {
         schema.catalog().table("t").unwrap().indexes().first().map(|i| i.definition().phase)
     };
@@ -120,13 +119,13 @@ fn an_index_lives_through_its_phases() {
             Ok(())
         })
     };
-    assert_eq!(advance(&mut schema, Phase::Building, Some(Phase::Public)), Ok((true, 2)));
+    assert_eq!(advance(&mut schema, Phase::Building, Some(Phase::Public)), Ok(true));
     assert_eq!(phase(&schema), Some(Phase::Public));
     let drop = Change::DropIndex { name: "BYC".into(), if_exists: false };
-    assert_eq!(schema.change(std::slice::from_ref(&drop)), Ok((false, 2)));
+    assert_eq!(schema.change(std::slice::from_ref(&drop)), Ok(false));
     assert_eq!(phase(&schema), Some(Phase::Leaving));
     assert_eq!(schema.refusal(drop), "index `BYC` does not exist");
-    assert_eq!(advance(&mut schema, Phase::Leaving, None), Ok((true, 1)));
+    assert_eq!(advance(&mut schema, Phase::Leaving, None), Ok(true));
     assert_eq!(phase(&schema), None);
     assert_eq!(schema.stored.head.next_id, 3, "ids are not used again");
 }
@@ -135,7 +134,7 @@ fn an_index_lives_through_its_phases() {
 fn indexes_of_new_tables_are_public_at_once() {
     let mut schema = Schema::new();
     let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
-    assert_eq!(schema.change(&[create("t", None), by_c]), Ok((true, 2)));
+    assert_eq!(schema.change(&[create("t", None), by_c]), Ok(true));
     assert!(schema.catalog().table("t").unwrap().indexes()[0].is_public());
 }
 
@@ -184,7 +183,7 @@ fn columns_change() {
         let names = table.columns().iter().map(|column| format!("{}{}", column.id, column.name));
         names.collect::<Vec<_>>().join(" ")
     };
-    assert_eq!(change(&mut schema, add(column("e", Type::Bool, false))), Ok((false, 2)));
+    assert_eq!(change(&mut schema, add(column("e", Type::Bool, false))), Ok(false));
     change(&mut schema, TableChange::DropColumn { name: "E".into() }).unwrap();
     change(&mut schema, add(column("e", Type::Date, false))).unwrap();
     let rename =
@@ -210,10 +209,7 @@ fn columns_change() {
         assert!(draft.end_check(1, 3, false));
         Ok(())
     });
-    assert_eq!(
-        (before, checked(&schema)),
-        (Ok((false, 2)), (Type::String(Some(10)), false, false))
-    );
+    assert_eq!((before, checked(&schema)), (Ok(false), (Type::String(Some(10)), false, false)));
 
     for (change, message) in [
         (add(column("B", Type::Bool, false)), "table `t` already has a column `B`"),
@@ -267,10 +263,8 @@ fn types_of_level_3_raise_the_level_of_their_table() {
         ("j", Type::Json, "a"),
         ("t", tags, "a"),
     ] {
-        assert_eq!(schema.change(&[table(name, data_type, key)]), Ok((true, 3)), "{name}");
+        assert_eq!(schema.change(&[table(name, data_type, key)]), Ok(true), "{name}");
     }
-    let record = &schema.stored.records[&1];
-    assert_eq!((record.needs.read, record.needs.write), (3, 3));
     for (refused, message) in [
         (
             table("x", Type::Json, "v"),
@@ -288,7 +282,7 @@ fn types_of_level_3_raise_the_level_of_their_table() {
         assert_eq!(schema.refusal(refused), message);
     }
     let storing = CreateIndex { storing: vec!["v".into()], ..index("x", "j", &["a"]) };
-    assert_eq!(schema.change(&[Change::CreateIndex(storing)]), Ok((false, 3)));
+    assert_eq!(schema.change(&[Change::CreateIndex(storing)]), Ok(false));
     let shorter =
         TableChange::AlterColumn(column("v", Type::Array(Element::String(Some(5))), false));
     schema.change(&[alter("t", shorter)]).unwrap();
@@ -305,11 +299,7 @@ fn fields_of_newer_programs_are_kept() {
     json["since"] = 5.into();
     let bytes = serde_json::to_vec(&json).unwrap();
     let read = Record::decode(&bytes).unwrap();
-    let (level, written) = read.encode();
-    assert_eq!(
-        (level, serde_json::from_slice::<serde_json::Value>(&written).unwrap()),
-        (2, json.clone())
-    );
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&read.encode()).unwrap(), json);
     json["needs"]["read"] = 99.into();
     let newer = Record::decode(&serde_json::to_vec(&json).unwrap()).unwrap_err();
     assert_eq!(
@@ -352,7 +342,7 @@ fn a_failed_check_undoes_the_default_of_its_own_statement_only() {
         schema.catalog().table("t").unwrap().columns()[2].default.clone().unwrap().text
     };
     schema.change(&[create("t", None), set("'old'")]).unwrap();
-    assert_eq!(schema.change(&[tighten(Type::Bytes(None))]).unwrap().1, 4);
+    schema.change(&[tighten(Type::Bytes(None))]).unwrap();
     assert!(schema.refusal(set("b'x'")).contains("still being checked"));
     assert_eq!(fail(&mut schema), "'old'");
     schema.change(&[tighten(Type::String(Some(5))), set("'later'")]).unwrap();
@@ -360,18 +350,11 @@ fn a_failed_check_undoes_the_default_of_its_own_statement_only() {
 }
 
 #[test]
-fn a_vector_length_is_stored_at_level_4() {
+fn a_vector_length_is_stored() {
     let mut schema = Schema::new();
     let plain = column("v", Type::Array(Element::Float32), false);
     let vector = ColumnDefinition { vector_length: Some(3), ..plain };
     let add = alter("t", TableChange::AddColumn { column: vector, if_not_exists: false });
-    assert_eq!(schema.change(&[create("t", None), add]).unwrap().1, 4);
+    schema.change(&[create("t", None), add]).unwrap();
     assert_eq!(schema.catalog().table("t").unwrap().columns()[4].vector_length, Some(3));
-}
-
-#[test]
-fn an_index_in_its_own_table_is_stored_at_level_4() {
-    let own = CreateIndex { interleave_in: Some("t".into()), ..index("x", "t", &["a", "b", "c"]) };
-    let statements = [create("t", None), Change::CreateIndex(own)];
-    assert_eq!(Schema::new().change(&statements).unwrap().1, 4);
 }

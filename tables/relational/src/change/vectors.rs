@@ -1,6 +1,6 @@
 //! `CREATE VECTOR INDEX`, pgvector's indexes, and `REBUILD`.
 //!
-//! Below level 8, a vector index is an object without entries. It stays one until it is rebuilt.
+//! A vector index from before level 8 is an object without entries. It stays one until it is rebuilt.
 
 use super::index::{check_count, ids_of};
 use super::statement::NewOptions;
@@ -34,7 +34,7 @@ impl Draft<'_> {
             );
         }
         let vectors = clauses_of(name, &index)?;
-        if self.lacks_level_8 || check_count(&table).is_err() {
+        if check_count(&table).is_err() {
             self.put_named(name, ObjectKind::VectorIndex(index));
         } else {
             self.add_vector_index(table, name, index, vectors);

@@ -17,7 +17,6 @@
 
 use super::names::{self, Named, leaving_key, name_key};
 use super::{Databases, MAIN, check_name};
-use crate::catalog::record::LEVEL;
 use crate::catalog::store::{self, Head, Stored, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
@@ -76,7 +75,6 @@ impl Databases {
         Box::pin(async move {
             names.iter().try_for_each(|name| check_name(name))?;
             let source = self.find(source).await?;
-            (self.settings.raise)(LEVEL).await?;
             let copying = self.copy_at(&source, at, names, on_progress);
             self.client.pinned_while(at, copying).await?
         })
@@ -139,7 +137,7 @@ pub(super) fn reserve(
             let reserve = |txn: ReadWrite| async move {
                 let there = txn.get_many(&[head_key(prefix)], LockMode::Exclusive).await?.remove(0);
                 if there.is_none() {
-                    txn.put(head_key(prefix), incomplete(prefix, until));
+                    txn.put(head_key(prefix), incomplete(until));
                     txn.put(leaving_key(prefix), note.clone());
                 }
                 Ok::<_, Error>(there.is_none())
@@ -158,8 +156,8 @@ fn end_of_lease(client: &Client, lease: Duration) -> Result<Timestamp> {
 }
 
 /// Returns the encoded catalog head for an incomplete copy whose lease expires at `until`.
-fn incomplete(prefix: Prefix, until: Timestamp) -> proto::Value {
-    Head { dropped: Some(until), ..Head::default() }.encode(prefix).into()
+fn incomplete(until: Timestamp) -> proto::Value {
+    Head { dropped: Some(until), ..Head::default() }.encode().into()
 }
 
 /// Retries `work` after transient errors until the lease expires.
@@ -269,7 +267,7 @@ impl Copy<'_> {
             return Ok(until);
         }
         let later = end_of_lease(self.client, self.lease)?;
-        let value = Some(incomplete(self.prefix, later));
+        let value = Some(incomplete(later));
         self.write(vec![Write { key: head_key(self.prefix), value }], until).await?;
         Ok(later)
     }
@@ -309,7 +307,7 @@ impl Copy<'_> {
         Box::pin(async move {
             let client = self.client;
             let prefix = self.prefix;
-            let reserved = &incomplete(prefix, until);
+            let reserved = &incomplete(until);
             let publish = |txn: ReadWrite| async move {
                 let keys = [name_key(name), head_key(prefix)];
                 let found = txn.get_many(&keys, LockMode::Exclusive).await?;

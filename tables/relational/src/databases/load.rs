@@ -7,7 +7,6 @@
 use super::copy::{Copy, reserve};
 use super::{Databases, MAIN, check_name, exists};
 use crate::Result;
-use crate::catalog::record::LEVEL;
 use crate::catalog::store::{Head, Stored, head_key};
 use crate::catalog::{Catalog, transfer};
 use crate::encoding::Prefix;
@@ -16,6 +15,7 @@ use futures::future::try_join_all;
 use proto::KeyRange;
 use proto::keys::{Row, prefix_end};
 use proto::layout::ROOT_PREFIX;
+use proto::level::OLDEST;
 use std::iter::Peekable;
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -109,10 +109,10 @@ impl Databases {
 
 /// Returns the level that a universe needs to store this catalog under a prefix (E2).
 fn level(stored: &Stored) -> u32 {
-    let records = stored.records.values().map(|record| record.encode().0);
+    let records = stored.records.values().map(|record| record.needs.read.max(record.needs.write));
     let objects = stored.objects.iter().map(|object| object.needs.read);
     let options = stored.head.needs.map(|needs| needs.read);
-    records.chain(objects).chain(options).fold(LEVEL, u32::max)
+    records.chain(objects).chain(options).fold(OLDEST, u32::max)
 }
 
 /// Writes all rows under the copy's prefix. `until` is when the lease expires. Returns the new

@@ -32,7 +32,6 @@ use crate::batch;
 use crate::catalog::Dialect;
 use crate::catalog::clauses::ALL_LETTERS;
 use crate::catalog::object::SETTING;
-use crate::catalog::record::LEVEL;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
 use crate::change::Element;
@@ -253,8 +252,6 @@ impl Databases {
         Box::pin(async move {
             let empty = Catalog::empty(dialect);
             let mut draft = Draft::new(&empty, 1);
-            draft.lacks_level_8 = statements.iter().any(Change::is_vector_index)
-                && (self.settings.raise)(crate::catalog::record::LEVEL_8).await.is_err();
             draft.set_time_zone(time_zone)?;
             if dialect == Dialect::Postgres {
                 let locale =
@@ -303,7 +300,7 @@ impl Databases {
             return Err(exists(name));
         }
         store::check_new(&changes)?;
-        (self.settings.raise)(LEVEL.max(changes.level())).await?;
+        (self.settings.raise)(changes.level()).await?;
         let mut created = names::create(&self.client, name, &changes, self.prefixes).await?;
         // The name may still belong to a database whose drop was interrupted. In that case, free
         // the name and try again.

@@ -9,9 +9,7 @@
 //! memory (E2). Two processes may then run the same job, which is harmless (J6).
 
 use super::{Job, Kind, Progress};
-use crate::catalog::record::{LEVEL, Record};
 use crate::catalog::{Catalog, Unknown};
-use crate::encoding::Prefix;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use futures::future::BoxFuture;
@@ -146,7 +144,7 @@ pub(super) async fn note_obstacle(schema: &Schema, job: &Job, error: &Error) -> 
         }
         Ok::<_, Error>(())
     };
-    if may_write(schema, job) { client.run(note).await.map(drop) } else { Ok(()) }
+    client.run(note).await.map(drop)
 }
 
 /// Checks the outcome of a job that the catalog no longer needs. Returns an error if the job failed
@@ -209,25 +207,12 @@ pub(super) struct Claim {
     /// When the record was last written. Initially, this is when the worker took the job.
     noted: Timestamp,
     is_written: bool,
-    /// Whether the universe's level allows the record to be written (E2).
-    may_write: bool,
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
         self.schema.running().end(&self.key);
     }
-}
-
-/// Whether the universe is known to have [`LEVEL`], which job records need. This is certain if
-/// something that needs the level already exists: a database other than `main`, the job's index,
-/// column or constraint, or the job's table definition.
-fn may_write(schema: &Schema, job: &Job) -> bool {
-    let dropped = || Record::new(Some(job.table.definition().clone()), Timestamp::MIN, None);
-    schema.level() >= LEVEL
-        || schema.prefix() != Prefix::MAIN
-        || job.element.is_some()
-        || dropped().encode().0 >= LEVEL
 }
 
 impl Claim {
@@ -252,8 +237,7 @@ impl Claim {
         if !schema.running().begin(&key, &progress) {
             return Ok(None);
         }
-        let (schema, may_write) = (schema.clone(), may_write(schema, job));
-        Ok(Some(Claim { schema, key, progress, noted: now, is_written, may_write }))
+        Ok(Some(Claim { schema: schema.clone(), key, progress, noted: now, is_written }))
     }
 
     /// The key at which to resume.
@@ -272,7 +256,7 @@ impl Claim {
         self.progress.next = next.map(hex::encode).or(self.progress.next.take());
         self.schema.running().note(&self.key, &self.progress);
         let now = self.schema.client().now()?.latest();
-        if now < after(self.noted, NOTED) || !self.may_write {
+        if now < after(self.noted, NOTED) {
             return Ok(());
         }
         (self.noted, self.progress.until) = (now, after(now, CLAIMED));

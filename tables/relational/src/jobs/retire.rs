@@ -11,13 +11,13 @@ use proto::{KeyRange, retired};
 use txn::client::{Client, ReadWrite, TimestampBound};
 
 /// Retires a key id of the table `owner`. Returns `false` if their rows must be deleted
-/// instead: they are few, or the universe cannot get the level.
+/// instead, because they are few.
 pub(super) async fn retire(schema: &Schema, owner: u32, id: u32) -> Result<bool> {
     let table = &schema.prefix().key(&id.to_be_bytes())[..];
     let (client, marker) = (schema.client(), &retired::marker(table));
     // The one row of a table without key columns lies before the marker.
     let keyed = KeyRange { start: [table, &[1]].concat().into(), ..KeyRange::prefix(table) };
-    if !pages::is_large(client, keyed).await? || schema.raise(proto::level::OLDEST).await.is_err() {
+    if !pages::is_large(client, keyed).await? {
         return Ok(false);
     }
     let mark = |txn: ReadWrite| async move {

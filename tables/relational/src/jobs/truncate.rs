@@ -2,7 +2,6 @@
 
 use super::{Kind, needed};
 use crate::Result;
-use crate::catalog::record::LEVEL_7;
 use crate::change::Draft;
 use crate::lease::Schema;
 use crate::read::pages;
@@ -11,7 +10,7 @@ use std::sync::Arc;
 
 impl Schema {
     /// Whether [`truncate`](Self::truncate) is better than deleting the rows of these tables. It
-    /// takes a schema lease and needs level 7, so one of them must be large.
+    /// takes a schema lease, so one of them must be large.
     ///
     /// # Errors
     /// The rows cannot be read.
@@ -20,7 +19,7 @@ impl Schema {
         if catalog.can_replace_keys(ids) {
             for table in ids.iter().filter_map(|id| catalog.by_id(*id)) {
                 if pages::is_large(self.client(), table.range()).await? {
-                    return Ok(self.raise(LEVEL_7).await.is_ok());
+                    return Ok(true);
                 }
             }
         }

@@ -15,7 +15,6 @@ use super::gate::Closed;
 use super::schema_lease::Announcement;
 use super::{Schema, dropped};
 use crate::catalog::Switch;
-use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
 use crate::catalog::timeline::Timeline;
@@ -47,7 +46,7 @@ pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<()>> + Send + Sync
 
 /// Returns a function that calls `raise` only for levels above the highest one reached so far.
 pub(crate) fn remembered(raise: Raise) -> Raise {
-    let reached = Arc::new(AtomicU32::new(1));
+    let reached = Arc::new(AtomicU32::new(proto::level::OLDEST));
     Arc::new(move |level| {
         let raise = raise.clone();
         let reached = reached.clone();
@@ -165,12 +164,9 @@ impl Schema {
     /// Turns an option on or off, and waits until every client knows of it.
     ///
     /// # Errors
-    /// The universe cannot have the level of the option, or the catalog cannot be read or written.
+    /// The catalog cannot be read or written.
     #[doc(hidden)]
     pub async fn set_switch(self: &Arc<Self>, switch: Switch, is_on: bool) -> Result<Receipt> {
-        if is_on {
-            self.raise(LEVEL_5).await?;
-        }
         let set = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;
             let is_new = head.has(switch) != locked.switch.get_or_init(|| (switch, is_on)).1;

@@ -50,10 +50,8 @@ pub use snapshot::SnapshotSchema;
 
 use crate::capture::Lanes;
 use crate::catalog::formula::Formulas;
-use crate::catalog::record::LEVEL_8;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Rights, store};
-use crate::change::Change;
 use crate::encoding::Prefix;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
@@ -199,7 +197,7 @@ impl Schema {
             is_doubtful: AtomicBool::new(false),
             past: Mutex::new(BTreeMap::new()),
             gate: Arc::default(),
-            level: AtomicU32::new(1),
+            level: AtomicU32::new(proto::level::OLDEST),
             blocks: Blocks::default(),
             draws: Draws::default(),
             lanes,
@@ -247,11 +245,6 @@ impl Schema {
         (self.settings.raise)(level).await
     }
 
-    /// Whether statements create a vector index, and older servers keep it from having entries.
-    pub(crate) async fn lacks_level_for_vectors(&self, statements: &[Change]) -> bool {
-        statements.iter().any(Change::is_vector_index) && self.raise(LEVEL_8).await.is_err()
-    }
-
     /// Returns the compiler for schema expressions.
     pub fn formulas(&self) -> &dyn Formulas {
         &*self.settings.formulas
@@ -259,11 +252,6 @@ impl Schema {
 
     pub(crate) fn blocks(&self) -> &Blocks {
         &self.blocks
-    }
-
-    /// Returns the highest level that the universe is known to have.
-    pub(crate) fn level(&self) -> u32 {
-        self.level.load(Ordering::Relaxed)
     }
 
     /// This database's jobs that are currently running in this process.

@@ -12,7 +12,6 @@ use super::pin::of_kernel;
 use super::{Schema, changed, plus};
 use crate::catalog::changes::Changes;
 use crate::catalog::counter::counter_key;
-use crate::catalog::record::LEVEL_7;
 use crate::catalog::store::{self, Locked};
 use crate::error::{Error, Result};
 use futures::future::BoxFuture;
@@ -90,7 +89,7 @@ impl Schema {
     ) -> Result<Receipt> {
         let lease = self.settings.lease.filter(|_| !counts_at_once);
         base.check(&changes)?;
-        self.raise(if lease.is_some() { LEVEL_7 } else { changes.level() }).await?;
+        self.raise(changes.level()).await?;
         let commit = Arc::new(Commit {
             schema: self.clone(),
             base,

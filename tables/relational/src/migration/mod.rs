@@ -121,12 +121,10 @@ impl Migration {
         zone: Option<&str>,
     ) -> Result<()> {
         let schema = self.pin.schema().clone();
-        let lacks_level_8 = schema.lacks_level_for_vectors(std::slice::from_ref(change)).await;
         // A foreign key first gets its indexes.
         for _ in 0..2 {
             let before = self.pin.catalog().clone();
             let mut draft = self.draft(&before);
-            draft.lacks_level_8 = lacks_level_8;
             draft.apply_checked(change, schema.formulas())?;
             draft.check_writable()?;
             let is_preparing = draft.only_prerequisites();

@@ -133,10 +133,6 @@ impl BaseType {
         BaseType::ALL.iter().copied().find(|base| base.facts().name == name)
     }
 
-    pub(crate) fn needs_level_7(self) -> bool {
-        matches!(self, BaseType::Enum | BaseType::Inet)
-    }
-
     /// Checks that an integer is in the range of this type.
     ///
     /// # Errors

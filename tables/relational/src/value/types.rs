@@ -105,11 +105,6 @@ impl From<Element> for Type {
 }
 
 impl Type {
-    /// Whether this is `TIME`, or an array of it.
-    pub(crate) fn holds_time(self) -> bool {
-        matches!(self, Type::Time | Type::Array(Element::Time))
-    }
-
     /// Whether two types have the same values, except for their lengths.
     pub fn same_kind(&self, other: &Type) -> bool {
         match (&self.stored(), &other.stored()) {
@@ -158,27 +153,6 @@ impl Type {
     /// Whether the values can be sorted, so that columns of this type can be part of a key.
     pub fn has_order(&self) -> bool {
         !matches!(self, Type::Json | Type::Array(_) | Type::Struct)
-    }
-
-    /// Returns the level that a program must support to read rows and records with this type.
-    pub fn level(&self) -> u32 {
-        match self {
-            Type::Bool
-            | Type::Int64
-            | Type::Float64
-            | Type::String(_)
-            | Type::Bytes(_)
-            | Type::Date
-            | Type::Timestamp => 1,
-            Type::Float32
-            | Type::Numeric
-            | Type::Json
-            | Type::Uuid
-            | Type::Array(_)
-            | Type::Struct => 3,
-            Type::Interval | Type::TokenList => 5,
-            Type::Decimal | Type::Time => 6,
-        }
     }
 }
 

@@ -6,7 +6,6 @@
 //! check whether it exists. The final key is new as well, because every timestamp stored in the
 //! column is earlier than the commit timestamp.
 
-use crate::catalog::record::LEVEL_4;
 use crate::catalog::{Column, Path, Table};
 use crate::encoding::row;
 use crate::error::{Code, Error, Result};
@@ -148,12 +147,8 @@ pub(crate) fn past(
         .with_hint("a column with allow_commit_timestamp has timestamps of the past only"))
 }
 
-/// Prepares a batch for commit. Raises the universe's level if any keys contain the commit
-/// timestamp. Then waits until the [`newest`] timestamp in the written rows has passed.
-pub(super) async fn prepare(txn: &ReadWrite, schema: &Schema, newest: Timestamp) -> Result<()> {
-    if txn.has_unknown_keys() {
-        schema.raise(LEVEL_4).await?;
-    }
+/// Prepares a batch for commit: waits until the [`newest`] timestamp in the written rows has passed.
+pub(super) async fn prepare(schema: &Schema, newest: Timestamp) -> Result<()> {
     if newest > Timestamp::MIN {
         schema.client().passed(newest).await?;
     }

@@ -236,7 +236,7 @@ impl<'t> Writer<'t> {
         // deleted the referring rows.
         self.check_unreferred().await?;
         if let Some(schema) = self.schema {
-            stamped::prepare(self.txn, schema, self.newest).await?;
+            stamped::prepare(schema, self.newest).await?;
         }
         self.references.check(self.txn, self.catalog, self.schema).await
     }

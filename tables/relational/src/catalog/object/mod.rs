@@ -8,9 +8,8 @@ use super::bundle::Bundle;
 use super::clauses::Counting;
 use super::definition::Unknown;
 use super::graph::Graph;
-use super::meaning::{has_mark_8, is_marked};
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8, Needs, unreadable};
+use super::record::{Needs, unreadable};
 use super::role::Role;
 use super::spelling::Spellings;
 use super::stream::Stream;
@@ -42,7 +41,7 @@ pub struct Object {
     pub resolved: Option<BTreeSet<u32>>,
     /// How the author has spelled the declaration.
     pub spellings: Spellings,
-    /// Whether a sequence gives 1, 2, 3, without reversing their bits (level 6).
+    /// Whether a sequence gives 1, 2, 3, without reversing their bits.
     pub ascends: bool,
     /// The options of such a sequence, if a statement has set some.
     pub counting: Option<Counting>,
@@ -77,9 +76,9 @@ pub enum ObjectKind {
     LocalityGroup(Options),
     /// The options of the database that are stored as texts. A database has at most one such object.
     DatabaseOptions(Options),
-    /// `CREATE TYPE … AS ENUM`, with its labels (level 7).
+    /// `CREATE TYPE … AS ENUM`, with its labels.
     Enum(Vec<String>),
-    /// `CREATE PROPERTY GRAPH` (level 7).
+    /// `CREATE PROPERTY GRAPH`.
     Graph(Graph),
 }
 
@@ -134,20 +133,6 @@ impl ElementKind {
             ElementKind::VectorIndex => "vector index",
             ElementKind::LocalityGroup => "locality group",
             ElementKind::Graph => "property graph",
-        }
-    }
-
-    /// The lowest level whose programs know the kind.
-    pub(crate) fn level(self) -> u32 {
-        use ElementKind as K;
-        match self {
-            K::Table | K::View | K::Sequence | K::Schema => LEVEL_3,
-            K::ChangeStream
-            | K::TableFunction
-            | K::Function
-            | K::VectorIndex
-            | K::LocalityGroup => LEVEL_5,
-            K::Graph => LEVEL_7,
         }
     }
 }
@@ -228,38 +213,11 @@ pub struct VectorIndex {
     pub options: Options,
 }
 
-impl Function {
-    /// The body, and the defaults of the parameters.
-    fn texts(&self) -> impl Iterator<Item = &str> {
-        self.parameters
-            .iter()
-            .filter_map(|parameter| parameter.default.as_deref())
-            .chain([&self.body[..]])
-    }
-}
-
 impl Object {
     /// Creates an object.
     pub fn new(id: u32, name: &str, kind: ObjectKind) -> Object {
-        use ObjectKind as K;
-        let level = match &kind {
-            K::View(view) if has_mark_8(&view.query) => LEVEL_8,
-            K::View(view) if is_marked(&view.query) => LEVEL_7,
-            K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
-            K::Graph(graph) if graph.needs_level_8() => LEVEL_8,
-            K::Enum(_) | K::Graph(_) => LEVEL_7,
-            K::View(_) | K::Sequence(_) | K::Schema => LEVEL_3,
-            K::Role(_) | K::Bundle(_) => LEVEL_4,
-            K::ChangeStream(_)
-            | K::DroppedStream
-            | K::Function(_)
-            | K::VectorIndex(_)
-            | K::LocalityGroup(_)
-            | K::DatabaseOptions(_) => LEVEL_5,
-        };
-        let level = if name.is_ascii() { level } else { level.max(LEVEL_6) };
         Object {
-            needs: Needs { read: level, write: level },
+            needs: Needs::LEAST,
             id,
             name: name.to_owned(),
             kind,
@@ -274,18 +232,7 @@ impl Object {
 
     /// Makes a new sequence an ascending one, if `ascends` is true.
     pub(crate) fn ascending(self, ascends: bool) -> Object {
-        Object { ascends, ..self.at_level_6(ascends) }
-    }
-
-    /// Keeps older programs from the object, if `is_needed` is true.
-    pub(crate) fn at_level_6(self, is_needed: bool) -> Object {
-        let level = if is_needed { LEVEL_6 } else { 0 };
-        Object { needs: self.needs.and(Needs { read: level, write: level }), ..self }
-    }
-
-    /// Keeps programs below level 7 from the object.
-    pub(crate) fn at_level_7(self) -> Object {
-        Object { needs: self.needs.and(Needs { read: LEVEL_7, write: LEVEL_7 }), ..self }
+        Object { ascends, ..self }
     }
 
     /// Returns the type, if the object is an enum.

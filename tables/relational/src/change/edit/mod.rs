@@ -112,44 +112,6 @@ pub enum SequenceOption {
 }
 
 impl Change {
-    /// Whether programs below level 8 would overlook a part of the change.
-    pub(crate) fn needs_level_8(&self) -> bool {
-        let is_new = |column: &ColumnDefinition| {
-            column.has_collation_c
-                || column.declared.map_or(column.data_type.holds_time(), |of| of.is_vector())
-        };
-        match self {
-            Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
-                is_new(column)
-            }
-            Change::CreateTable(table) => table.columns.iter().any(is_new),
-            Change::CreateGraph { graph, .. } => graph.needs_level_8(),
-            Change::CreateIndex(index) => index.clauses.vectors.is_some(),
-            Change::RebuildIndex(_) => true,
-            _ => false,
-        }
-    }
-
-    /// Whether programs below level 7 cannot read the change, or would overlook a part of it.
-    pub fn needs_level_7(&self) -> bool {
-        let is_new = |column: &ColumnDefinition| {
-            column.serves_index
-                || !column.counting.is_empty()
-                || column.declared.is_some_and(|of| of.base.needs_level_7())
-        };
-        self.clauses().is_some_and(|clauses| clauses.need_level_7())
-            || match self {
-                Change::Edit(..) | Change::AlterTable { change: TableChange::Edit(_), .. } => true,
-                Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
-                    is_new(column)
-                }
-                Change::CreateTable(table) => table.columns.iter().any(is_new),
-                Change::CreateGraph { .. }
-                | Change::DropObject { what: crate::catalog::ElementKind::Graph, .. } => true,
-                _ => false,
-            }
-    }
-
     /// Whether no job can make the change while others write, so that it must be a transaction (G27).
     pub fn needs_transaction(&self) -> bool {
         match self {

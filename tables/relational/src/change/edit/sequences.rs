@@ -64,7 +64,7 @@ impl Draft<'_> {
                 }
                 column.numbering = None;
             }
-            self.amend(object.at_level_7());
+            self.amend(object);
         }
     }
 
@@ -178,11 +178,7 @@ impl Draft<'_> {
             counting
         });
         let name = object.name.clone();
-        self.amend(if options.iter().all(|of| matches!(of, O::Restart(_))) {
-            object
-        } else {
-            object.at_level_7()
-        });
+        self.amend(object);
         self.alter_sequence(&name, restart, None)
     }
 

@@ -74,10 +74,7 @@ impl Draft<'_> {
                 });
                 self.objects.insert(
                     view,
-                    Some(
-                        Object::new(view, &in_schema_of(&table.name, &format!("${view}")), kind)
-                            .at_level_7(),
-                    ),
+                    Some(Object::new(view, &in_schema_of(&table.name, &format!("${view}")), kind)),
                 );
                 table.materialized = Some(Materialized { view, is_populated: *is_populated });
             }

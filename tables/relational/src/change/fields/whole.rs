@@ -70,11 +70,6 @@ pub(super) fn kept_names(column: &Column) -> Vec<String> {
 }
 
 impl Column {
-    /// Whether an older program would compute other values from the column.
-    pub(crate) fn keeps_whole_types(&self) -> bool {
-        files_of(self).any(|file| file.name.is_some())
-    }
-
     /// Whether the column has a type of the bundle, or keeps it for an expression.
     pub(in crate::change) fn needs_type(&self, name: &str) -> bool {
         let is_kept = || kept_names(self).iter().any(|kept| kept.strip_prefix('.') == Some(name));
@@ -142,7 +137,6 @@ mod tests {
         };
         let new = pinned(&table, None);
         assert_eq!(new.columns[0].fields.as_deref(), Some(FIXTURE.trim()));
-        assert_eq!((table.level(), new.level()), (4, 6));
         assert_eq!(pinned(&new, Some(&new)), new);
         assert_eq!(pinned(&table, Some(&table)), table);
     }
