@@ -64,7 +64,6 @@ impl Chain {
     }
 
     /// Like [`open`](Self::open), for a folder of any store.
-    #[doc(hidden)]
     pub fn open_in(store: Arc<dyn Store>, folder: &Path) -> Result<Chain> {
         let (manifest, extras) = manifest(&*store, folder)?;
         let about = manifest.about.clone();
@@ -81,7 +80,6 @@ impl Chain {
     ///
     /// # Errors
     /// The time is not among the [restorable ones](Self::times).
-    #[doc(hidden)]
     pub fn at(mut self, at: Timestamp) -> Result<Chain> {
         let times = self.times();
         if !times.iter().any(|times| times.contains(&at)) {
@@ -105,7 +103,6 @@ impl Chain {
     }
 
     /// The times that can be restored, oldest first.
-    #[doc(hidden)]
     pub fn times(&self) -> Vec<RangeInclusive<Timestamp>> {
         let mut times: Vec<RangeInclusive<Timestamp>> = Vec::new();
         for (link, extras) in self.links.iter().zip(&self.extras).rev() {
@@ -117,7 +114,6 @@ impl Chain {
     }
 
     /// What the newest manifest has beyond [`Manifest`].
-    #[doc(hidden)]
     pub fn extras(&self) -> &Extras {
         &self.extras[0]
     }

@@ -14,7 +14,6 @@ pub(crate) const NEW: &str = "new";
 
 /// The local file system. Only their owner can open new files.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Disk;
 
 impl Store for Disk {

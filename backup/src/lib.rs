@@ -47,7 +47,6 @@ mod folder;
 mod level;
 mod manifest;
 mod part;
-#[doc(hidden)]
 pub mod plants;
 mod restore;
 mod salvaged;
@@ -69,19 +68,19 @@ pub use restore::{Restored, restore};
 pub use take::{Progress, Wanted};
 pub use time::{from_text, text};
 
-/// Backups in other places than local folders. These items can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::disk::Disk;
-    pub use crate::manifest::Extras;
-    pub use crate::restore::{restore_beside, unfinished_restore};
-    pub use crate::salvaged::write_salvaged;
-    pub use crate::schedule::{Scheduler, schedules};
-    pub use crate::series::{open_all, open_at};
-    pub use crate::store::Store;
-    pub use crate::take::{Output, back_up_to};
-    pub use crate::time::span_text;
-}
+pub use disk::Disk;
+pub use manifest::Extras;
+pub use restore::restore_beside;
+pub use restore::unfinished_restore;
+pub use salvaged::write_salvaged;
+pub use schedule::Scheduler;
+pub use schedule::schedules;
+pub use series::open_all;
+pub use series::open_at;
+pub use store::Store;
+pub use take::Output;
+pub use take::back_up_to;
+pub use time::span_text;
 
 #[cfg(test)]
 mod level_tests;

@@ -46,7 +46,6 @@ fn is_first_level(level: &u32) -> bool {
 /// What format 3 adds to a manifest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Extras {
     /// Whether the parts are compressed with Zstandard.
     pub is_compressed: bool,

@@ -131,7 +131,6 @@ pub async fn restore_beside(
 ///
 /// # Errors
 /// The root group cannot be read.
-#[doc(hidden)]
 pub async fn unfinished_restore(client: &Client) -> Result<Option<String>> {
     let row = source::now(client)?.get(&journal_key()).await?;
     let state =

@@ -74,7 +74,6 @@ fn inspect(store: &dyn Store, target: &Path, backup: Taken) -> Result<Option<Tak
 }
 
 /// A server that takes scheduled backups.
-#[doc(hidden)]
 pub struct Scheduler {
     /// The server's client.
     pub client: Client,

@@ -47,7 +47,6 @@ pub struct Progress {
 }
 
 /// How a backup is written.
-#[doc(hidden)]
 pub struct Output {
     /// The store of the backup and its base.
     pub store: Arc<dyn Store>,

@@ -11,7 +11,6 @@ pub fn text(at: Timestamp) -> String {
 }
 
 /// Formats one time, or a span of times.
-#[doc(hidden)]
 pub fn span_text(times: &std::ops::RangeInclusive<Timestamp>) -> String {
     let (start, end) = (text(*times.start()), text(*times.end()));
     if start == end { start } else { format!("{start} to {end}") }

@@ -12,8 +12,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use thiserror::Error;
-use truetime::providers::{HostTime, Opened, Skew, open_choice};
-use truetime::spec::{Adjustment, ClockChange, ClockChoices, ClockSpec, ClockSpecs};
+use truetime::providers::{HostTime, Opened, Skew, open};
+use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 use truetime::{ClockError, Reading, Sources, TrueTime};
 
 /// How often to poll a clock that has no bound.
@@ -135,24 +135,13 @@ impl Clocks {
         replicas: u32,
         faults_allowed: bool,
     ) -> Result<Self, OpenError> {
-        Clocks::of_choices(&specs.clone().into(), replicas, faults_allowed)
-    }
-
-    /// Like [`open`](Self::open), with all settings of `--clock`.
-    #[doc(hidden)]
-    pub fn of_choices(
-        choices: &ClockChoices,
-        replicas: u32,
-        faults_allowed: bool,
-    ) -> Result<Self, OpenError> {
-        check_nodes(choices, replicas)?;
+        check_nodes(specs, replicas)?;
         let host = HostTime::new();
-        let nodes = (1..=replicas).map(|n| (Whose::Node(NodeId(n)), choices.of_node(n)));
+        let nodes = (1..=replicas).map(|n| (Whose::Node(NodeId(n)), specs.of_node(n)));
         let mut clocks = BTreeMap::new();
-        for (whose, choice) in nodes.chain([(Whose::Client, choices.of_client())]) {
-            let opened =
-                open_choice(choice, host).map_err(|source| OpenError::Clock { whose, source })?;
-            clocks.insert(whose, OpenClock { spec: choice.spec.clone(), opened });
+        for (whose, spec) in nodes.chain([(Whose::Client, specs.of_client())]) {
+            let opened = open(spec, host).map_err(|source| OpenError::Clock { whose, source })?;
+            clocks.insert(whose, OpenClock { spec: spec.clone(), opened });
         }
         let settings = Settings::default();
         Ok(Clocks { inner: Arc::new(Inner { clocks, faults_allowed, settings }) })
@@ -184,17 +173,11 @@ impl Clocks {
         self.inner.clocks.iter().map(read).collect()
     }
 
-    /// Changes a simulated clock's faults, starting with its next reading.
+    /// Changes a simulated clock, starting with its next reading.
     ///
     /// # Errors
     /// See [`ClockChangeError`]. On error, the clock is unchanged.
     pub fn set(&self, whose: Whose, change: &ClockChange) -> Result<(), ClockChangeError> {
-        self.adjust(whose, &change.clone().into())
-    }
-
-    /// Like [`set`](Self::set), for all settings of a simulated clock.
-    #[doc(hidden)]
-    pub fn adjust(&self, whose: Whose, adjustment: &Adjustment) -> Result<(), ClockChangeError> {
         let unknown = || ClockChangeError::Unknown(whose.to_string());
         let clock = self.inner.clocks.get(&whose).ok_or_else(unknown)?;
         if !self.inner.faults_allowed {
@@ -204,10 +187,10 @@ impl Clocks {
             let provider = clock.spec.provider();
             return Err(ClockChangeError::NotSimulated { whose, provider });
         };
-        if let Some(epsilon_us) = adjustment.change.epsilon_us {
+        if let Some(epsilon_us) = change.epsilon_us {
             self.inner.settings.validate(epsilon_us).map_err(ClockChangeError::TooWide)?;
         }
-        adjustment.apply(simulated);
+        change.apply_to(simulated);
         Ok(())
     }
 
@@ -267,8 +250,8 @@ impl Clocks {
 }
 
 /// Checks that every node with a clock setting exists.
-pub(crate) fn check_nodes(choices: &ClockChoices, replicas: u32) -> Result<(), OpenError> {
-    let Some(node) = choices.nodes.keys().find(|node| !(1..=replicas).contains(*node)) else {
+pub(crate) fn check_nodes(specs: &ClockSpecs, replicas: u32) -> Result<(), OpenError> {
+    let Some(node) = specs.nodes.keys().find(|node| !(1..=replicas).contains(*node)) else {
         return Ok(());
     };
     let nodes = if replicas == 1 { "only n1".to_owned() } else { format!("n1 to n{replicas}") };

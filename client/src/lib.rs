@@ -208,12 +208,6 @@ pub use self::{
     faults::Faults,
     universe::{Builder, Universe, UniverseStats},
 };
-/// Items for the other crates of Meridian. They can change in any release.
-#[cfg(feature = "embedded")]
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::universe::{group_status, has_users, nodes, replace_client};
-}
 
 pub use connect::{Cluster, ConnectError, ConnectOptions, ControlError};
 pub use derive::{FromRow, SqlValue, ToRow};

@@ -10,7 +10,7 @@ use crate::queries::{Queries, Writes};
 use crate::scripts::{in_script, run, unended};
 use futures::future::{Either, select};
 use sha2::{Digest, Sha256};
-use sql::internal::Parsed;
+use sql::Parsed;
 use sql::{Code, Database, Error, Params, Session, StatementText, Transaction, split};
 use std::collections::BTreeMap;
 use std::fs;

@@ -3,7 +3,7 @@
 use crate::rows::{FromRow, FromValue, ToRow, ToValue};
 use crate::target::{Bound, Target, key_values};
 use futures::future::BoxFuture;
-use sql::internal::Parsed;
+use sql::Parsed;
 use sql::{Database, Error, Params, Prepared, ReadOnlyTransaction, Transaction};
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -126,18 +126,6 @@ impl Simulation {
         self
     }
 
-    /// Chooses whether the run prints one line for each event.
-    #[doc(hidden)]
-    pub fn traced(self, is_traced: bool) -> Simulation {
-        Simulation { is_traced, ..self }
-    }
-
-    /// Chooses the servers and their delays, in place of the builder's settings.
-    #[doc(hidden)]
-    pub fn with_options(self, options: Options, sizes: Sizes) -> Simulation {
-        Simulation { options: Some(options), sizes, ..self }
-    }
-
     /// Runs a program in the universe, on this thread. The program can spawn tasks with
     /// [`tokio::spawn`].
     ///
@@ -191,7 +179,7 @@ impl Simulation {
             retention_ms: description.retention_s * 1_000,
             ..Options::program(description.replicas, description.groups)
         });
-        let world = ProgramWorld::new(self.seed, options, &self.universe.clocks.specs());
+        let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
         let mut world = world.map_err(OpenError::Invalid)?;
         world.set_sizes(self.sizes);
         if self.is_traced {
@@ -203,6 +191,19 @@ impl Simulation {
             retention: Duration::from_secs(description.retention_s),
             faults: Faults::default(),
         })
+    }
+}
+
+#[doc(hidden)]
+impl Simulation {
+    /// Chooses whether the run prints one line for each event.
+    pub fn traced(self, is_traced: bool) -> Simulation {
+        Simulation { is_traced, ..self }
+    }
+
+    /// Chooses the servers and their delays, in place of the builder's settings.
+    pub fn with_options(self, options: Options, sizes: Sizes) -> Simulation {
+        Simulation { options: Some(options), sizes, ..self }
     }
 }
 
@@ -284,12 +285,6 @@ impl SimulatedUniverse {
         Ok(self.processes.start().await?.0)
     }
 
-    /// Like [`connect`](Self::connect). The port can kill the process.
-    #[doc(hidden)]
-    pub async fn connect_mortal(&self) -> Result<(Arc<sql::Database>, Port), sql::Error> {
-        self.processes.start().await
-    }
-
     /// Returns a handle for injecting faults into upcoming commits of any process.
     pub fn faults(&self) -> &Faults {
         &self.processes.faults
@@ -313,12 +308,6 @@ impl SimulatedUniverse {
         elapsed(&self.processes.world.lock())
     }
 
-    /// Gives access to the servers and their faults.
-    #[doc(hidden)]
-    pub fn with_world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {
-        work(self.processes.world.lock().world_mut())
-    }
-
     /// Ends the faults, checks the run for violations and anomalies, and returns its result.
     async fn end<T>(self, value: T) -> Result<SimulatedRun<T>, SimulationError> {
         self.end_faults();
@@ -335,6 +324,19 @@ impl SimulatedUniverse {
         let tally = world.world().tally();
         let trace_hash = world.world().trace_hash();
         Ok(SimulatedRun { value, anomalies: world.anomalies_in(&catalogs), tally, trace_hash })
+    }
+}
+
+#[doc(hidden)]
+impl SimulatedUniverse {
+    /// Like [`connect`](Self::connect). The port can kill the process.
+    pub async fn connect_mortal(&self) -> Result<(Arc<sql::Database>, Port), sql::Error> {
+        self.processes.start().await
+    }
+
+    /// Gives access to the servers and their faults.
+    pub fn with_world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {
+        work(self.processes.world.lock().world_mut())
     }
 }
 

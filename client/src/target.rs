@@ -5,7 +5,7 @@ use crate::queries::{Pending, Sql};
 use crate::rows::{FromRow, FromValue, Record, ToValue, records};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use sql::internal::Parsed;
+use sql::Parsed;
 use sql::{Code, Database, Error, Mutation, Params, ReadOnlyTransaction, ResultSet, Row, Session};
 use sql::{Transaction, Value};
 use std::borrow::Cow;

@@ -18,7 +18,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
-use truetime::spec::{ClockChange, ClockChoices, ClockSpec, ClockSpecs};
+use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 use truetime::{Timestamp, TrueTime};
 use txn::client::network::Network;
 use txn::client::{Client, ClientConfig, SharedLayout};
@@ -42,7 +42,7 @@ pub struct Builder {
     pub(crate) replicas: Option<u32>,
     groups: Option<u32>,
     retention: Option<Duration>,
-    pub(crate) clocks: ClockChoices,
+    pub(crate) clocks: ClockSpecs,
     clock_faults_allowed: bool,
     clock_wait: Option<Duration>,
     on_wait: Option<fn(&str)>,
@@ -91,14 +91,8 @@ impl Builder {
     }
 
     /// Sets all clocks at once.
-    pub fn clocks(self, specs: ClockSpecs) -> Builder {
-        self.clock_choices(specs.into())
-    }
-
-    /// Like [`clocks`](Self::clocks), with all settings of `--clock`.
-    #[doc(hidden)]
-    pub fn clock_choices(mut self, choices: ClockChoices) -> Builder {
-        self.clocks = choices;
+    pub fn clocks(mut self, specs: ClockSpecs) -> Builder {
+        self.clocks = specs;
         self
     }
 
@@ -118,14 +112,6 @@ impl Builder {
     /// Sets a callback that receives a message for the user if opening the universe has to wait.
     pub fn on_wait(mut self, tell: fn(&str)) -> Builder {
         self.on_wait = Some(tell);
-        self
-    }
-
-    /// Sets the memory that each node keeps of the newest rows, and of the blocks of its files
-    /// (default 128 MiB each). A `row_bytes` of 0 switches the cache of rows off.
-    #[doc(hidden)]
-    pub fn caches(mut self, row_bytes: usize, block_bytes: usize) -> Builder {
-        self.caches = CacheLimits { rows: row_bytes, blocks: block_bytes };
         self
     }
 
@@ -167,6 +153,16 @@ impl Builder {
             )));
         }
         Ok(Description::new(rand::random(), replicas, groups, retention_s))
+    }
+}
+
+#[doc(hidden)]
+impl Builder {
+    /// Sets the memory that each node keeps of the newest rows, and of the blocks of its files
+    /// (default 128 MiB each). A `row_bytes` of 0 switches the cache of rows off.
+    pub fn caches(mut self, row_bytes: usize, block_bytes: usize) -> Builder {
+        self.caches = CacheLimits { rows: row_bytes, blocks: block_bytes };
+        self
     }
 }
 
@@ -246,11 +242,8 @@ impl Universe {
             let what = "n1/CURRENT is missing; put the lost files back, or restore a backup".into();
             return Err(OpenError::Damaged { folder: path.to_owned(), what });
         }
-        let clocks = Clocks::of_choices(
-            &builder.clocks,
-            description.replicas,
-            builder.clock_faults_allowed,
-        )?;
+        let clocks =
+            Clocks::open(&builder.clocks, description.replicas, builder.clock_faults_allowed)?;
         let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);
         clocks.wait(limit, builder.on_wait).await?;
         let folders = (1..=description.replicas).map(|node| folder.node(node)).collect();
@@ -332,7 +325,7 @@ impl Universe {
 
     /// Returns the status of each group at each replica. Replicas that do not respond are omitted.
     pub async fn status(&self) -> Vec<GroupStatus> {
-        group_status(&self.client, self.description.groups + 1).await
+        Universe::status_through(&self.client, self.description.groups + 1).await
     }
 
     /// Returns the counters.
@@ -346,16 +339,6 @@ impl Universe {
             replicas: self.description.replicas,
             groups: self.description.groups + 1,
         }
-    }
-
-    /// Compacts the disk of one server, and returns its size before and after, in bytes.
-    ///
-    /// # Errors
-    /// The server does not exist or is already compacting, or the compaction fails.
-    #[doc(hidden)]
-    pub async fn compact_disk(&self, node: NodeId) -> Result<(u64, u64), proto::Error> {
-        let unknown = || proto::Error::InvalidArgument(format!("unknown node {node}"));
-        self.nodes.iter().find(|each| each.id() == node).ok_or_else(unknown)?.compact().await
     }
 
     /// Returns the universe's identity, as recorded in its folder.
@@ -414,49 +397,59 @@ impl Universe {
     }
 }
 
+#[doc(hidden)]
+impl Universe {
+    /// Compacts the disk of one server, and returns its size before and after, in bytes.
+    ///
+    /// # Errors
+    /// The server does not exist or is already compacting, or the compaction fails.
+    pub async fn compact_disk(&self, node: NodeId) -> Result<(u64, u64), proto::Error> {
+        let unknown = || proto::Error::InvalidArgument(format!("unknown node {node}"));
+        self.nodes.iter().find(|each| each.id() == node).ok_or_else(unknown)?.compact().await
+    }
+
+    /// Asks each server that `client` reaches about the first `groups` groups.
+    pub async fn status_through(client: &Client, groups: u32) -> Vec<GroupStatus> {
+        let mut all = Vec::new();
+        for group in 0..groups {
+            for node in client.router().nodes() {
+                let answer =
+                    client.router().call_node(node, GroupId(group), Operation::Status).await;
+                if let Ok(reply) = answer
+                    && let ReplyBody::Status(status) = reply.body
+                {
+                    all.push(status);
+                }
+            }
+        }
+        all
+    }
+
+    /// The servers of the universe.
+    pub fn nodes(&self) -> &[Arc<Node>] {
+        &self.nodes
+    }
+
+    /// Whether the folder recorded users when it was opened.
+    pub fn has_users(&self) -> bool {
+        self.description.users
+    }
+
+    /// Returns a new client, as a restarted process would have. Its requests pass through the transport
+    /// that `wrap` returns. The universe's own worker stops, so that it takes over none of its jobs.
+    pub fn replace_client(&self, wrap: &dyn Fn(Arc<dyn Network>) -> Arc<dyn Network>) -> Client {
+        self.worker.abort();
+        let clock = self.clocks.of(Whose::Client);
+        make_client(&self.description, &self.nodes, clock, &self.faults, wrap)
+    }
+}
+
 impl Drop for Universe {
     fn drop(&mut self) {
         self.worker.abort();
         Node::close(&self.nodes, RETIRE_MAX);
         self.faults.close();
     }
-}
-
-/// Asks each server of an embedded universe about the first `groups` groups.
-pub async fn group_status(client: &Client, groups: u32) -> Vec<GroupStatus> {
-    let mut all = Vec::new();
-    for group in 0..groups {
-        for node in client.router().nodes() {
-            let answer = client.router().call_node(node, GroupId(group), Operation::Status).await;
-            if let Ok(reply) = answer
-                && let ReplyBody::Status(status) = reply.body
-            {
-                all.push(status);
-            }
-        }
-    }
-    all
-}
-
-/// The servers of an embedded universe.
-pub fn nodes(universe: &Universe) -> &[Arc<Node>] {
-    &universe.nodes
-}
-
-/// Whether the folder recorded users when it was opened.
-pub fn has_users(universe: &Universe) -> bool {
-    universe.description.users
-}
-
-/// Returns a new client, as a restarted process would have. Its requests pass through the transport
-/// that `wrap` returns. The universe's own worker stops, so that it takes over none of its jobs.
-pub fn replace_client(
-    universe: &Universe,
-    wrap: &dyn Fn(Arc<dyn Network>) -> Arc<dyn Network>,
-) -> Client {
-    universe.worker.abort();
-    let clock = universe.clocks.of(Whose::Client);
-    make_client(&universe.description, &universe.nodes, clock, &universe.faults, wrap)
 }
 
 /// Returns the function that raises a folder's level when a statement needs it, and then notifies

@@ -4,7 +4,7 @@ use crate::folder::Folder;
 use access::{Account, Actor, BeforeFirstUser, Check, Error};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ok};
-use sql::internal::UserService;
+use sql::UserService;
 use std::sync::{Arc, Weak};
 use txn::client::Client;
 

@@ -54,11 +54,7 @@ struct Description {
 }
 
 /// Adopts the data folder if it holds an embedded universe of a level up to `newest`.
-pub(crate) async fn if_embedded(
-    config: &Config,
-    spans_masters: bool,
-    newest: u32,
-) -> Result<(), StartError> {
+pub(crate) async fn if_embedded(config: &Config, newest: u32) -> Result<(), StartError> {
     let path = &config.data;
     let Some(name) = [EMBEDDED, ADOPTING].into_iter().find(|name| path.join(name).exists()) else {
         return Ok(());
@@ -71,7 +67,7 @@ pub(crate) async fn if_embedded(
     }
     // A server that cannot open its ports must leave the folder as it was.
     drop(open_ports(config).await?);
-    let (_host, clock) = open_clock(&config.clock, spans_masters)?;
+    let (_host, clock) = open_clock(&config.clock)?;
     wait_for_bound(&clock, &config.clock).await?;
     let failed = || StartError::io(format!("adopting {}", path.display()));
     rename(path, name, ADOPTING).map_err(failed())?;

@@ -27,7 +27,7 @@ impl Default for Init {
 }
 
 /// The configuration of one server process. `meridian server --help` describes the flags.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Config {
     /// The node number, 1 or greater. A number must never be reused with a different data folder
     /// (P9).
@@ -59,6 +59,22 @@ pub struct Config {
     pub allow_faults: bool,
     /// Whether plaintext may be served to other hosts.
     pub insecure: bool,
+    /// The server is not ready until [`Handle::set_unready`](crate::Handle::set_unready) removes this reason.
+    pub unready: Option<&'static str>,
+    /// The file of the access log. The default is `access.log` in the data folder.
+    pub access_log: Option<PathBuf>,
+    /// Whether the program creates the first user. No client is admitted before that (U3).
+    pub creates_users: bool,
+    /// The file with the lists of revoked certificates (Y16).
+    pub revoked: Option<PathBuf>,
+    /// The free bytes below which the disk counts as full, in place of the default (Y19).
+    pub disk_reserve: Option<u64>,
+    /// The memory of the storage's caches.
+    pub caches: spanserver::storage::CacheLimits,
+    /// Cluster time, which replaces `clock`.
+    pub cluster_time: Option<truetime::spec::ClusterSpec>,
+    /// The program's part of the answer to [`access::Question::Report`].
+    pub report: Option<std::sync::Arc<dyn crate::ReportFiles>>,
 }
 
 impl Config {

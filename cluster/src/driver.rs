@@ -6,7 +6,7 @@ use crate::pace;
 use crate::root::{ALIVE_FOR, LeaderState, Root};
 use crate::rows;
 use futures::future::join_all;
-use placement::{Action, Group, Node, Situation, Step, Wishes, plan_with};
+use placement::{Action, Group, Node, Situation, Step, plan};
 use proto::control::ControlReply;
 use proto::operation::{Operation, Question};
 use proto::request::Members;
@@ -87,7 +87,7 @@ pub(crate) async fn run(root: Arc<Root>) {
             last_event = Instant::now();
         }
         let situation = situation(&root).await;
-        let steps = with_wishes(&root, |wishes| plan_with(&situation, wishes));
+        let steps = plan(&situation);
         let steps = steps.into_iter().filter(|step| !would_disturb(keepers.as_ref(), step));
         for step in steps.filter(|step| !would_return(&root, &situation, step)) {
             if would_abort_large_work(&root, &situation, &step).await {
@@ -104,11 +104,6 @@ fn root_voters(root: &Root) -> u32 {
     let placements = root.placement_options.lock().clone();
     let in_use = placements.assigned.iter().filter_map(|of| placements.options.get(&of.placement));
     placement::root_voters(in_use)
-}
-
-fn with_wishes<T>(root: &Root, call: impl FnOnce(Wishes<'_>) -> T) -> T {
-    let root_voters = root_voters(root);
-    call(Wishes { leader_zones: &root.leader_zones.lock(), root_voters })
 }
 
 /// At the root group's leader, warns if fewer failures stop that group or the time than a placement (T16).
@@ -146,7 +141,7 @@ pub(crate) async fn why(root: &Root, group: GroupId) -> Result<ControlReply, Err
         root.check_leader().await?;
     }
     let situation = situation(root).await;
-    let mut lines = with_wishes(root, |wishes| placement::why_with(&situation, wishes, group));
+    let mut lines = placement::why(&situation, group);
     lines.extend(root.operations.lock().describe(group));
     Ok(ControlReply::Why(lines))
 }
@@ -236,6 +231,8 @@ async fn situation(root: &Root) -> Situation {
         nodes,
         groups,
         fragments,
+        leader_zones: root.leader_zones.lock().clone(),
+        root_voters: root_voters(root),
         cut: |key| Key::copy_from_slice(proto::directory::directory_of(key).unwrap_or(key)),
     }
 }

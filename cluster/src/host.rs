@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
-use truetime::providers::{HostTime, Opened, SharedHostTime, open_choice};
-use truetime::spec::{ClockChoice, ClockSpec};
+use truetime::providers::{HostTime, Opened, SharedHostTime, open};
+use truetime::spec::ClockSpec;
 
 /// How long a starting server waits for a clock bound. After this time the server starts anyway,
 /// but serves no requests until its clock has a bound.
@@ -18,10 +18,7 @@ const CLOCK_POLL: Duration = Duration::from_millis(20);
 
 /// Opens the clock. The `local` and `simulated` providers measure time from a single reading of the
 /// host's clock, which all servers on the host share (T6).
-pub(crate) fn open_clock(
-    spec: &ClockSpec,
-    spans: bool,
-) -> Result<(Option<SharedHostTime>, Opened), StartError> {
+pub(crate) fn open_clock(spec: &ClockSpec) -> Result<(Option<SharedHostTime>, Opened), StartError> {
     let shared = match spec {
         ClockSpec::Local { .. } | ClockSpec::Simulated(_) => {
             let joined = SharedHostTime::join();
@@ -30,7 +27,7 @@ pub(crate) fn open_clock(
         _ => None,
     };
     let host = shared.as_ref().map_or_else(HostTime::new, SharedHostTime::host);
-    Ok((shared, open_choice(&ClockChoice { spec: spec.clone(), spans }, host)?))
+    Ok((shared, open(spec, host)?))
 }
 
 /// Waits until the clock has an error bound, and checks that the bound is small enough for the

@@ -94,7 +94,6 @@ pub trait Observed: Send + Sync + 'static {
     }
 
     /// Returns more lines for `/metrics`.
-    #[doc(hidden)]
     fn more_metrics(&self) -> BoxFuture<'_, String> {
         Box::pin(async { String::new() })
     }

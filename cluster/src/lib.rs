@@ -88,17 +88,15 @@ mod transport;
 mod usage;
 mod users;
 
-/// Items for the other crates of Meridian. They can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::conditions::Condition;
-    pub use crate::embedded::Embedded;
-    pub use crate::folder::ceiling_in;
-    pub use crate::pace::PaceReport;
-    pub use crate::program::{Extras, Handle, Program, ReportFiles};
-    pub use truetime::cluster::Overview;
-    pub use truetime::spec::ClusterSpec;
-}
+pub use conditions::Condition;
+pub use embedded::Embedded;
+pub use folder::ceiling_in;
+pub use pace::PaceReport;
+pub use program::Handle;
+pub use program::Program;
+pub use program::ReportFiles;
+pub use truetime::cluster::Overview;
+pub use truetime::spec::ClusterSpec;
 
 pub use config::{Config, Init};
 pub use error::StartError;

@@ -32,7 +32,6 @@ struct Setting {
 
 /// The answer to [`access::Question::Pace`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct PaceReport {
     /// The length of the votes that the node grants.
     pub lease_ms: u64,

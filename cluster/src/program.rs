@@ -15,36 +15,11 @@ use rpc::{CallError, Caller, Target};
 use serde::de::DeserializeOwned;
 use spanserver::runtime::Node;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long another node may take to answer a control request.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The settings for which [`Config`](crate::Config) has no field.
-#[derive(Clone, Debug, Default)]
-#[doc(hidden)]
-pub struct Extras {
-    /// The server is not ready until [`Handle::set_unready`] removes this reason.
-    pub unready: Option<&'static str>,
-    /// The file of the access log. The default is `access.log` in the data folder.
-    pub access_log: Option<PathBuf>,
-    /// Whether the program creates the first user. No client is admitted before that (U3).
-    pub creates_users: bool,
-    /// The file with the lists of revoked certificates (Y16).
-    pub revoked: Option<PathBuf>,
-    /// The free bytes below which the disk counts as full, in place of the default (Y19).
-    pub disk_reserve: Option<u64>,
-    /// The memory of the storage's caches.
-    pub caches: spanserver::storage::CacheLimits,
-    /// Cluster time, which replaces the clock of the configuration.
-    pub cluster_time: Option<truetime::spec::ClusterSpec>,
-    /// The setting `span` of a clock that follows time masters (T4).
-    pub spans_masters: bool,
-    /// The program's part of the answer to [`Question::Report`].
-    pub report: Option<Arc<dyn ReportFiles>>,
-}
 
 /// The files that only the program knows, such as its settings. They hold no rows or secrets.
 pub trait ReportFiles: std::fmt::Debug + Send + Sync {
@@ -85,7 +60,6 @@ pub struct Handle(Arc<Inner>);
 
 impl Server {
     /// Returns a handle for the other parts of the program.
-    #[doc(hidden)]
     pub fn handle(&self) -> Handle {
         Handle(self.inner.clone())
     }

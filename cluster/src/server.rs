@@ -20,7 +20,7 @@ use crate::http::{Health, Observed};
 use crate::level::Levels;
 use crate::map_cache::MapCache;
 use crate::probes::Probes;
-use crate::program::{Extras, Program};
+use crate::program::Program;
 use crate::reserve::Reserve;
 use crate::root::Root;
 use access::Guard;
@@ -42,7 +42,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use truetime::Interval;
 use truetime::providers::{Opened, SharedHostTime};
-use truetime::spec::Adjustment;
+use truetime::spec::ClockChange;
 use txn::client::Client;
 
 /// How long calls in progress may keep running once shutdown begins.
@@ -109,18 +109,11 @@ impl Server {
     /// # Errors
     /// See [`StartError`].
     pub async fn start_speaking(versions: Versions, config: Config) -> Result<Server, StartError> {
-        start::start(versions, config, Extras::default()).await
-    }
-
-    /// Like [`start`](Self::start), with more settings.
-    #[doc(hidden)]
-    pub async fn start_with(config: Config, extras: Extras) -> Result<Server, StartError> {
-        start::start(Versions::OURS, config, extras).await
+        start::start(versions, config).await
     }
 
     /// Whether requests through [`client`](Self::client) can succeed. A node that drains or catches
     /// up is not ready, but it sends requests to the leaders.
-    #[doc(hidden)]
     pub fn can_serve(&self) -> bool {
         self.inner.health_as(NodeState::Active).ready
     }
@@ -254,10 +247,10 @@ impl Inner {
 
     /// Changes the faults injected into a simulated clock.
     pub fn change_clock(&self, text: &str) -> Result<(), Error> {
-        let adjustment: Adjustment =
+        let change: ClockChange =
             text.parse().map_err(|error| Error::InvalidArgument(format!("{error}")))?;
         if let Some(time) = &self.root.time {
-            return time.adjust(&adjustment);
+            return time.adjust(&change);
         }
         let simulated = self.clock.simulated.as_ref().ok_or_else(|| {
             Error::FailedPrecondition(
@@ -265,11 +258,11 @@ impl Inner {
                     .into(),
             )
         })?;
-        if let Some(epsilon_us) = adjustment.change.epsilon_us {
+        if let Some(epsilon_us) = change.epsilon_us {
             // L7: the leases must be long enough for this ε.
             Settings::default().validate(epsilon_us).map_err(Error::InvalidArgument)?;
         }
-        adjustment.apply(simulated);
+        change.apply_to(simulated);
         Ok(())
     }
 

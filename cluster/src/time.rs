@@ -17,7 +17,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
 use truetime::cluster::{Overview, Report, SILENCE, ServerTime, TICK_EVERY, Trial};
 use truetime::providers::cluster::{ClusterClock, raw_ns};
-use truetime::spec::{Adjustment, ClockChange, ClusterSpec};
+use truetime::spec::{ClockChange, ClusterSpec};
 use truetime::{Clock, ClockError, Interval, Reading, Sources, Timestamp};
 
 /// The status notes a greater distance from the wall range (T14), and warns of a far one (T19).
@@ -153,9 +153,9 @@ impl Time {
     }
 
     /// Sets the error of the wall clock.
-    pub fn adjust(&self, adjustment: &Adjustment) -> Result<(), Error> {
-        let ClockChange { honest, offset_us, .. } = adjustment.change;
-        if *adjustment != (ClockChange { honest, offset_us, ..ClockChange::default() }).into() {
+    pub fn adjust(&self, change: &ClockChange) -> Result<(), Error> {
+        let ClockChange { honest, offset_us, .. } = *change;
+        if *change != (ClockChange { honest, offset_us, ..ClockChange::default() }) {
             return Err(Error::InvalidArgument(
                 "with cluster time, only `offset` and `honest` apply; they set the wall clock"
                     .into(),

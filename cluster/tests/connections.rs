@@ -36,17 +36,12 @@ async fn thousands_of_idle_clients_do_not_block_others() {
     let config = Config {
         node: 1,
         listen: "127.0.0.1:0".into(),
-        advertise: None,
         data: folder.path().join("n1"),
-        join: Vec::new(),
         zone: "a".into(),
         clock: "local".parse().expect("a clock"),
-        security: Security::Plaintext,
         http: Some("127.0.0.1:0".into()),
         init: Some(Init { groups: 1, ..Init::default() }),
-        limits: placement::Limits::default(),
-        allow_faults: false,
-        insecure: false,
+        ..Config::default()
     };
     let server = Server::start(config).await.expect("it starts");
     let max = metric(&server, "meridian_connections_max").await;

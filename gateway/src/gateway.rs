@@ -11,7 +11,7 @@ use crate::session::{Named, Sessions};
 use crate::stop::Stop;
 use crate::users::{Entrance, Visitor};
 use crate::web_pages::WebPages;
-use sql::internal::Share;
+use sql::Share;
 use sql::{Database, Databases};
 use std::sync::Arc;
 use tables::encoding::Prefix;
@@ -57,7 +57,6 @@ async fn in_role(database: Arc<Database>, role: Option<&str>) -> Result<Arc<Data
 
 impl Gateway {
     /// Serves the databases of a universe.
-    #[doc(hidden)]
     pub fn new(databases: Arc<Databases>) -> Gateway {
         let ambient = Arc::new(Ambient::new(databases.client().clone()));
         Gateway {

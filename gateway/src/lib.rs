@@ -51,14 +51,9 @@ mod work;
 
 pub use faults::Faults;
 pub use gateway::Gateway;
-#[doc(hidden)]
 pub use registry::is_internal;
 pub use web_pages::Origin;
 
-/// The services, for calls without sockets. They can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::services::database_admin_server::DatabaseAdmin;
-    pub use crate::services::operations_server::Operations;
-    pub use crate::services::spanner_server::Spanner;
-}
+pub use services::database_admin_server::DatabaseAdmin;
+pub use services::operations_server::Operations;
+pub use services::spanner_server::Spanner;

@@ -20,11 +20,11 @@ use crate::convert::failure::{self, Request};
 use crate::names::{DatabaseName, InstanceName};
 use parking_lot::Mutex;
 use prost::Message;
-pub(crate) use sql::internal::REGISTRY;
-use sql::internal::{Ddl, RESOURCES as TABLE};
+pub(crate) use sql::REGISTRY;
 use sql::{
     Database, Databases, Error, ErrorKind, Mutation, MutationKind, Transaction, Value, params,
 };
+use sql::{Ddl, RESOURCES as TABLE};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tonic::Status;

@@ -78,21 +78,18 @@ impl Gateway {
     }
 
     /// Logs each call with the `tracing` target `requests`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_request_log(self) -> Gateway {
         Gateway { logs_requests: true, ..self }
     }
 
     /// Runs SQL statements on another runtime, so that long ones do not delay other calls.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_statements_on(self, runtime: Handle) -> Gateway {
         Gateway { statements: Some(runtime), ..self }
     }
 
     /// Limits the total size of the large requests that are in progress.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_request_bytes(self, bytes: usize) -> Gateway {
         Gateway { bodies: Some(Arc::new(Bodies::new(bytes))), ..self }

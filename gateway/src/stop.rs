@@ -67,7 +67,6 @@ pub(crate) fn stopping() -> Status {
 impl Gateway {
     /// Ends all calls and transactions, and refuses new ones. Open transactions get the time
     /// `grace` to end. Commits that are then in progress get the same time again.
-    #[doc(hidden)]
     pub async fn stop(&self, grace: Duration) {
         let Gateway { stop, transactions, registry, ambient, .. } = self;
         stop.phase.send_replace(Phase::Finishing);

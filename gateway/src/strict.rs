@@ -3,7 +3,7 @@
 use crate::convert::failure::{self, Request};
 use prost_types::value::Kind;
 use sql::Value;
-use sql::internal::strict::{check_request, check_value, refusal};
+use sql::strict::{check_request, check_value, refusal};
 use tables::Result;
 use tables::catalog::{Column, Table};
 use tonic::Status;

@@ -72,7 +72,6 @@ pub(crate) struct Visitor {
 
 impl Gateway {
     /// Lets `guard` decide who may call. `peer` finds the other end of a request's connection.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_guard(
         self,
@@ -84,7 +83,6 @@ impl Gateway {
     }
 
     /// Whether callers need to be users.
-    #[doc(hidden)]
     pub fn has_users(&self) -> bool {
         self.entrance.as_ref().is_some_and(|entrance| entrance.guard.is_enforcing())
     }
@@ -165,7 +163,7 @@ impl Gateway {
     }
 
     /// Writes a user's schema statements to the access log.
-    pub(crate) fn log_changes(&self, statements: &[sql::internal::Ddl]) {
+    pub(crate) fn log_changes(&self, statements: &[sql::Ddl]) {
         let Some(visitor) = self.visitor.as_ref().filter(|of| of.guard.is_enforcing()) else {
             return;
         };

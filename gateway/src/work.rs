@@ -8,7 +8,7 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use sql::internal::on_connection;
+use sql::on_connection;
 use std::future::{Future, poll_fn};
 use std::panic::AssertUnwindSafe;
 use std::task::Poll;
@@ -89,7 +89,7 @@ impl<T: Send + 'static> Drop for Work<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::internal::leave_connection;
+    use sql::leave_connection;
     use std::sync::mpsc;
     use std::time::Duration;
     use tokio::runtime::Builder;

@@ -35,7 +35,6 @@ pub(crate) struct Candidacy {
 
 impl Replica {
     /// Sets the time in which the other members answer. Elections wait accordingly (P13).
-    #[doc(hidden)]
     pub fn set_round_trip(&mut self, round_trip_us: u64) {
         self.round_trip_us = round_trip_us;
     }

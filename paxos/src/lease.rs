@@ -104,14 +104,12 @@ impl TimedVote {
 impl Replica {
     /// Sets the length of the votes that this replica grants from now on. Its leaders must learn
     /// that length through [`step_with_vote`](Self::step_with_vote) (L8).
-    #[doc(hidden)]
     pub fn set_lease(&mut self, lease_ms: u64) {
         self.config.lease_ms = lease_ms;
         self.acceptor.lease_us = lease_ms * 1_000;
     }
 
     /// Counts a vote of `member` that is on its disk, and does not expire before `until` (L2).
-    #[doc(hidden)]
     pub fn count_vote(&mut self, member: NodeId, until: Timestamp) {
         if let Role::Leader(leading) = &mut self.role {
             leading.lease.count(member, until, self.acceptor.log.in_force());

@@ -116,7 +116,6 @@ mod log;
 mod membership;
 mod message;
 mod own_disk;
-#[doc(hidden)]
 pub mod plants;
 mod progress;
 mod proposer;
@@ -130,7 +129,6 @@ mod transfer;
 
 pub use acceptor::{HardState, Repair};
 pub use ballot::Position;
-#[doc(hidden)]
 pub use catch_up::SNAPSHOT_PART_BYTES;
 pub use config::{Config, Limits};
 pub use configuration::{Configuration, Member, Wanted};

@@ -494,7 +494,6 @@ impl Replica {
     }
 
     /// Whether a witness keeps as many entries for a lagging tablet as it may (P17).
-    #[doc(hidden)]
     pub fn is_log_full(&self) -> bool {
         self.acceptor.log.bytes() / WITNESS_LOGS > self.config.limits.log_bytes
             && self.in_two_tablets().is_some()

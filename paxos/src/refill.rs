@@ -20,7 +20,6 @@ pub(crate) const ANY_SNAPSHOT: u64 = 0;
 impl Replica {
     /// Reports that the tablet is damaged. The caller must apply no entries until a snapshot has
     /// replaced it.
-    #[doc(hidden)]
     pub fn lose_tablet(&mut self, now: Interval) {
         self.wants_tablet = true;
         if self.asleep().is_some() {
@@ -29,7 +28,6 @@ impl Replica {
     }
 
     /// Whether the replica waits for a snapshot that replaces its damaged tablet.
-    #[doc(hidden)]
     pub fn wants_tablet(&self) -> bool {
         self.wants_tablet
     }

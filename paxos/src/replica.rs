@@ -178,7 +178,6 @@ impl Replica {
     }
 
     /// Like [`step`](Self::step). If the message grants a vote, that lasts `vote_ms` or longer (L8).
-    #[doc(hidden)]
     pub fn step_with_vote(
         &mut self,
         now: Interval,
@@ -357,7 +356,6 @@ impl Replica {
 
     /// At a leader: the number of chosen entries that its slowest follower has not accepted.
     /// Followers that have not answered this leader yet do not count.
-    #[doc(hidden)]
     pub fn follower_lag(&self) -> u64 {
         let Role::Leader(leading) = &self.role else { return 0 };
         let known = leading.peers.values().filter(|peer| peer.accepted > Slot::ZERO);

@@ -16,7 +16,6 @@ const QUIET_HEARTBEATS: u32 = 2;
 
 impl Replica {
     /// Whether this is a sole member that does not renew its lease.
-    #[doc(hidden)]
     pub fn rests(&self) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         leading.peers.is_empty()
@@ -26,7 +25,6 @@ impl Replica {
     }
 
     /// Tells a sole member of work. If it has rested, it renews its vote.
-    #[doc(hidden)]
     pub fn stir(&mut self, now: Interval, out: &mut Output) {
         let Role::Leader(leading) = &mut self.role else { return };
         if !leading.peers.is_empty() {
@@ -48,7 +46,6 @@ impl Replica {
     }
 
     /// Like [`stir`](Self::stir), unless that has work to do. Returns whether it has none.
-    #[doc(hidden)]
     pub fn stay_awake(&mut self) -> bool {
         match &mut self.role {
             Role::Leader(leading) if leading.has_rested => return false,
@@ -60,7 +57,6 @@ impl Replica {
 
     /// Whether a rest has left less than a heartbeat of the lease, and the new vote is on its way
     /// to the disk.
-    #[doc(hidden)]
     pub fn renews(&self, now: Interval) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         let soon = now.latest().plus_micros(self.config.heartbeat_ms * 1_000);

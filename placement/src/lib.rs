@@ -57,12 +57,11 @@ mod tail;
 mod draft;
 mod why;
 
+pub use situation::root_voters;
 pub use situation::{Fragment, Group, Limits, Node, Sample, Situation};
-#[doc(hidden)]
-pub use situation::{Wishes, root_voters};
 pub use step::{Action, Cause, Step};
 pub use tail::expected;
-pub use why::{why, why_with};
+pub use why::why;
 
 use draft::Draft;
 use proto::universe::NodeState;
@@ -72,25 +71,19 @@ use usage::Usage;
 /// Returns the next steps. The list is empty if no step is necessary or possible, or if placement
 /// is paused.
 pub fn plan(situation: &Situation) -> Vec<Step> {
-    plan_with(situation, Wishes::default())
-}
-
-/// Like [`plan`], with what a [`Situation`] cannot say.
-#[doc(hidden)]
-pub fn plan_with(situation: &Situation, wishes: Wishes<'_>) -> Vec<Step> {
-    if situation.paused { Vec::new() } else { draw(situation, wishes).steps }
+    if situation.paused { Vec::new() } else { draw(situation).steps }
 }
 
 /// Computes the plan, even if placement is paused. The result includes notes on the steps that are
 /// impossible.
-fn draw<'s>(situation: &'s Situation, wishes: Wishes<'_>) -> Draft<'s> {
-    let mut draft = Draft::new(situation, wishes.root_voters);
+fn draw(situation: &Situation) -> Draft<'_> {
+    let mut draft = Draft::new(situation, situation.root_voters);
     let fragments = ranges::join(&situation.fragments);
     let fine = replicas::heal(&mut draft);
     spread::replicas(&mut draft, &fine);
     let mut usage = Usage::new(situation, fine, &fragments);
     let before = draft.steps.len();
-    leaders::lead(&mut draft, &usage, &leaders::default_zones(situation, wishes.leader_zones));
+    leaders::lead(&mut draft, &usage, &leaders::default_zones(situation, &situation.leader_zones));
     let leaders_rest = draft.steps.len() == before;
     ranges::arrange(&mut draft, &mut usage, fragments, leaders_rest);
     retire(&mut draft);

@@ -210,6 +210,11 @@ pub struct Situation {
     /// Rounds a key down to the first key of its directory (S2). A key that is not in any directory
     /// is returned unchanged.
     pub cut: fn(&[u8]) -> Key,
+    /// A zone for the leaders of some keys. If a group has keys of several entries, the first entry
+    /// applies. The group's placement options take precedence.
+    pub leader_zones: Vec<(KeyRange, String)>,
+    /// The root group gets this many voters, if that is above the default. See [`root_voters`].
+    pub root_voters: u32,
 }
 
 impl Default for Situation {
@@ -218,6 +223,8 @@ impl Default for Situation {
             paused: false,
             limits: Limits::default(),
             replicas: 1,
+            leader_zones: Vec::new(),
+            root_voters: 0,
             options: BTreeMap::new(),
             nodes: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -225,16 +232,6 @@ impl Default for Situation {
             cut: Key::copy_from_slice,
         }
     }
-}
-
-/// The input that a [`Situation`] has no field for.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Wishes<'w> {
-    /// A zone for the leaders of some keys. If a group has keys of several entries, the first entry
-    /// applies. The group's placement options take precedence.
-    pub leader_zones: &'w [(KeyRange, String)],
-    /// The root group gets this many voters, if that is above the default. See [`root_voters`].
-    pub root_voters: u32,
 }
 
 /// The voters with which the root group survives as many failures as these placements (T16).

@@ -1,7 +1,7 @@
 //! Explains a group's state to the user.
 
 use crate::draft::Draft;
-use crate::situation::{Group, Situation, Wishes};
+use crate::situation::{Group, Situation};
 use crate::step::Step;
 use crate::{draw, leaders, ranges};
 use proto::{GroupId, NodeId};
@@ -9,22 +9,16 @@ use std::collections::BTreeSet;
 
 /// Returns a few sentences about a group: its intended and actual members, anything that blocks a
 /// change, and the planned steps.
-pub fn why(situation: &Situation, id: GroupId) -> Vec<String> {
-    why_with(situation, Wishes::default(), id)
-}
-
-/// Like [`why`], for the plan of [`plan_with`](crate::plan_with).
-#[doc(hidden)]
-pub fn why_with(s: &Situation, wishes: Wishes<'_>, id: GroupId) -> Vec<String> {
+pub fn why(s: &Situation, id: GroupId) -> Vec<String> {
     let Some(group) = s.groups.get(&id) else {
         let known = s.groups.len();
         return vec![format!("unknown group {id}; the number of groups is {known}")];
     };
-    let draft = draw(s, wishes);
+    let draft = draw(s);
     let mut says = vec![wanted(&draft, id, group), has(s, id, group)];
     says.extend(holds(s, id));
     if s.options_of(group).is_none_or(|options| options.leader_zone.is_none())
-        && let Some(zone) = leaders::default_zones(s, wishes.leader_zones).get(&id)
+        && let Some(zone) = leaders::default_zones(s, &s.leader_zones).get(&id)
     {
         says.push(format!("the default_leader of a database asks for a leader in zone {zone}"));
     }

@@ -213,7 +213,6 @@ impl From<LockMode> for Claim {
 
 /// The lock that a read needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Need {
     /// The claim on the keys that are read.
     pub claim: Claim,
@@ -247,7 +246,6 @@ impl From<Claim> for Need {
 
 /// The writes of a commit that change the same columns of one path (X19).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Change {
     /// The id of the table or index.
     pub path: u32,

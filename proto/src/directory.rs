@@ -33,10 +33,8 @@ pub const TAG_TIMESTAMP: u8 = 0x16;
 /// The tag for a four-byte FLOAT32 (level 3).
 pub const TAG_FLOAT32: u8 = TAG_SIZED + 4;
 /// The tag for a TIMESTAMP with nanoseconds (level 5): microseconds as above, then two bytes.
-#[doc(hidden)]
 pub const TAG_NANOS: u8 = TAG_SIZED + 10;
 /// The table id under which each database keeps the records of its change streams (level 5).
-#[doc(hidden)]
 pub const STREAMS_TABLE: u32 = 0x7fff_ffff;
 /// The tag for a 16-byte NUMERIC or UUID (level 3). The column type determines which.
 pub const TAG_16_BYTES: u8 = TAG_SIZED + 16;
@@ -46,7 +44,6 @@ pub const TAG_16_BYTES: u8 = TAG_SIZED + 16;
 const TAG_SIZED: u8 = 0x20;
 
 /// Returns whether `key` belongs to a catalog, or to another row that no table has.
-#[doc(hidden)]
 pub fn is_of_system(key: &[u8]) -> bool {
     let prefix = if key.first().is_some_and(|first| *first >= 0x80) { 4 } else { 0 };
     key.get(prefix..).is_some_and(|rest| rest.starts_with(&crate::layout::ROOT_PREFIX))
@@ -71,20 +68,17 @@ pub fn directory_of(key: &[u8]) -> Option<&[u8]> {
 }
 
 /// Whether a key lies among the records of change streams.
-#[doc(hidden)]
 pub fn is_of_streams(key: &[u8]) -> bool {
     let prefix = if key.first().is_some_and(|first| *first >= 0x80) { 4 } else { 0 };
     key.get(prefix..).is_some_and(|rest| rest.starts_with(&STREAMS_TABLE.to_be_bytes()))
 }
 
 /// The first number of the chunks of a commit that has fixed its coordinator (Z25).
-#[doc(hidden)]
 pub fn first_chunk_of(coordinator: crate::GroupId) -> u64 {
     (u64::from(coordinator.0) + 1) << 32
 }
 
 /// Whether a key is that of such a chunk. Its last part, an INT64, is the chunk's number.
-#[doc(hidden)]
 pub fn names_coordinator(key: &[u8]) -> bool {
     let Some([TAG_INT64, number @ ..]) = key.last_chunk::<9>() else { return false };
     is_of_streams(key) && u64::from_be_bytes(*number) >= 1 << 63 | 1 << 32

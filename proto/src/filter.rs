@@ -147,7 +147,6 @@ impl<'r> Stored<'r> {
 }
 
 /// The length of a stored value with this tag, or `None` if the value begins with its length.
-#[doc(hidden)]
 #[inline]
 pub fn fixed_length(tag: u8) -> Option<usize> {
     const LENGTHS: [Option<u8>; 9] =

@@ -28,7 +28,6 @@ pub enum Identity {
 
 /// The other end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Peer {
     /// Its address.
     pub address: SocketAddr,

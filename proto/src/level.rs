@@ -31,7 +31,6 @@ pub trait Encoded: Serialize {
     }
 
     /// Encodes the message.
-    #[doc(hidden)]
     fn encoded(&self) -> Vec<u8>
     where
         Self: Sized,

@@ -36,53 +36,38 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod absent;
-#[doc(hidden)]
 pub mod claim;
 pub mod codec;
 pub mod command;
 pub mod control;
 pub mod directory;
 pub mod error;
-#[doc(hidden)]
 pub mod filter;
-#[doc(hidden)]
 pub mod identity;
 pub mod ids;
 pub mod keys;
 pub mod layout;
 pub mod level;
-#[doc(hidden)]
 pub mod locking;
 pub mod locks;
-#[doc(hidden)]
 pub mod operation;
 pub mod page;
-#[doc(hidden)]
 pub mod page_builder;
 pub mod peer;
 pub mod plant;
-#[doc(hidden)]
 pub mod plants;
-#[doc(hidden)]
 pub mod ranges;
-#[doc(hidden)]
 pub mod reduction;
 pub mod request;
-#[doc(hidden)]
 pub mod retired;
 pub mod root_rows;
-#[doc(hidden)]
 pub mod round_trip;
-#[doc(hidden)]
 pub mod schedule;
 pub mod seal;
-#[doc(hidden)]
 pub mod staging;
 pub mod stamp;
-#[doc(hidden)]
 pub mod units;
 pub mod universe;
-#[doc(hidden)]
 pub mod vectors;
 mod wire;
 

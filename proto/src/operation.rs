@@ -386,7 +386,6 @@ impl Selection {
     }
 
     /// The first key of a plain read.
-    #[doc(hidden)]
     pub fn first_key(&self) -> Option<&Key> {
         match self {
             Selection::Plain(ReadSet::Keys(keys)) => keys.first(),

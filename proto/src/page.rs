@@ -131,7 +131,6 @@ impl Rows {
     }
 
     /// Appends rows.
-    #[doc(hidden)]
     pub fn append(&mut self, more: Rows) {
         if self.is_empty() {
             *self = more;
@@ -141,7 +140,6 @@ impl Rows {
     }
 
     /// Returns the rows in the opposite order.
-    #[doc(hidden)]
     #[must_use]
     pub fn reversed(&self) -> Rows {
         let mut rows = Rows::default();
@@ -154,7 +152,6 @@ impl Rows {
     }
 
     /// Keeps the rows whose value `keep` accepts.
-    #[doc(hidden)]
     pub fn retain(&mut self, keep: impl Fn(&[u8]) -> bool) {
         let bytes = &mut self.bytes;
         let mut start = 0;
@@ -176,7 +173,6 @@ impl Rows {
     }
 
     /// Finds a key among ascending rows, as [`slice::binary_search`] does.
-    #[doc(hidden)]
     pub fn search(&self, key: &[u8]) -> Result<usize, usize> {
         let (mut low, mut high) = (0, self.len());
         while low < high {
@@ -191,7 +187,6 @@ impl Rows {
     }
 
     /// Replaces the rows at some positions by one row or none.
-    #[doc(hidden)]
     pub fn splice(&mut self, old: Range<usize>, new: Option<RowRef<'_>>) {
         let (start, old_end, length) =
             (self.start_of(old.start), self.start_of(old.end), self.bytes());
@@ -215,7 +210,6 @@ impl Rows {
     }
 
     /// The memory that the rows hold, in bytes.
-    #[doc(hidden)]
     pub fn capacity(&self) -> usize {
         self.bytes.capacity() + self.ends.capacity() * size_of::<Ends>()
     }

@@ -9,25 +9,21 @@
 pub const AVAILABLE: bool = cfg!(feature = "plants");
 
 /// Declares the faults of a crate, by suite: a constant for each, and the list `ALL`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! faults {
     ($($suite:ident { $($(#[$doc:meta])* $fault:ident $name:literal $rule:literal,)* })*) => {
         $($(
             $(#[$doc])*
-            #[doc(hidden)]
             pub const $fault: $crate::plant::Fault =
                 $crate::plant::Fault::new($name, $rule, $crate::plant::Suite::$suite);
         )*)*
 
         /// All faults of this crate.
-        #[doc(hidden)]
         pub const ALL: &[$crate::plant::Fault] = &[$($($fault,)*)*];
     };
 }
 
 /// A fault that can be planted.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
     id: u64,
@@ -79,7 +75,6 @@ const fn id_of(name: &str) -> u64 {
 }
 
 /// The tests that must detect a fault.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Suite {
     /// The simulator's named scenarios without SQL.
@@ -163,11 +158,9 @@ mod chosen {
 }
 
 #[cfg(feature = "plants")]
-#[doc(hidden)]
 pub use chosen::{has_fault, plant_fault, plant_in_thread};
 
 /// Whether this fault is planted. Always `false`, because this build cannot plant faults.
-#[doc(hidden)]
 #[cfg(not(feature = "plants"))]
 #[inline(always)]
 pub const fn has_fault(_: Fault) -> bool {

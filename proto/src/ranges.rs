@@ -19,7 +19,6 @@ use truetime::Timestamp;
 pub const RANGES_MAX: usize = 1_024;
 
 /// A read of one page from a list of ranges.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RangeRead {
     /// The ranges. They are ascending and disjoint, and none is empty.

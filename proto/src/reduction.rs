@@ -32,7 +32,6 @@ pub type Field = u16;
 
 /// What a client needs of the rows of one table or index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Reduction {
     /// The form of its keys: for each table on its path, some fixed bytes and a number of parts.
     /// Keys of another form belong to interleaved tables.
@@ -45,7 +44,6 @@ pub struct Reduction {
 
 /// A way to send fewer rows. It applies to each page by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Fold {
     /// Rows with equal bytes in the fields `same` become one [`Folded`] row.
     Totals {
@@ -74,7 +72,6 @@ pub enum Fold {
 
 /// What a server computes from one field of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Total {
     /// Nothing, but the field is NULL in all rows of a group or in none.
     Count,
@@ -88,7 +85,6 @@ pub enum Total {
 
 /// Several rows of a page. They take the place, and the key, of the first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Folded {
     /// The value of the first row.
     pub first: Value,
@@ -100,7 +96,6 @@ pub struct Folded {
 
 /// One total of the rows in a [`Folded`] row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Subtotal {
     /// For this total, every row counts as the first does.
     Same,

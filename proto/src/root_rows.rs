@@ -59,10 +59,8 @@ pub const BACKED_UP: &[u8] = b"d";
 /// The kind tag for the row that holds the universe's level.
 pub const LEVEL: &[u8] = b"l";
 /// The kind tag for the row that holds the length of leaders' leases.
-#[doc(hidden)]
 pub const LEASE: &[u8] = b"e";
 /// The kind tag for the row that lists the keepers of cluster time (T12).
-#[doc(hidden)]
 pub const KEEPERS: &[u8] = b"g";
 /// The kind tag for rows that name a database.
 pub const DATABASE: &[u8] = b"h";
@@ -73,37 +71,26 @@ pub const KEPT: &[u8] = b"k";
 /// The kind tag for rows that track a batch of schema statements.
 pub const BATCH: &[u8] = b"m";
 /// The key that each change of a catalog locks first (G29). It has no row.
-#[doc(hidden)]
 pub const TURN: &[u8] = b"i";
 /// An advisory lock, by its number (G26).
-#[doc(hidden)]
 pub const ADVISORY: &[u8] = b"v";
 /// The kind tag for rows that hold the sample of a table (K1).
-#[doc(hidden)]
 pub const SAMPLE: &[u8] = b"x";
 /// The kind tag for rows that name the zone of a database's leaders.
-#[doc(hidden)]
 pub const LEADER_ZONE: &[u8] = b"w";
 /// The kind tag for rows that hold a user's rights in one database.
-#[doc(hidden)]
 pub const GRANT: &[u8] = b"ag";
 /// The kind tag for rows that describe a user.
-#[doc(hidden)]
 pub const USER: &[u8] = b"au";
 /// The kind tag for rows that record a change of users.
-#[doc(hidden)]
 pub const USER_CHANGE: &[u8] = b"az";
 /// The kind tag for rows that record a change of a schema.
-#[doc(hidden)]
 pub const SCHEMA_CHANGE: &[u8] = b"ay";
 /// The kind tag for rows that describe a schedule of backups.
-#[doc(hidden)]
 pub const SCHEDULE: &[u8] = b"f";
 /// The kind tag for the portions of large commits, in the tablets of the other groups.
-#[doc(hidden)]
 pub const STAGED: &[u8] = b"z";
 /// The kind tag for rows about retired keys.
-#[doc(hidden)]
 pub const RETIRED: &[u8] = b"c";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";

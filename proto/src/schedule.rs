@@ -9,7 +9,6 @@ use truetime::Timestamp;
 
 /// A schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Schedule {
     /// Its name, in lower case.
     pub name: String,
@@ -39,7 +38,6 @@ pub struct Schedule {
 
 /// A backup of a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Taken {
     /// The timestamp of the full backup that begins its chain.
     pub chain: Timestamp,

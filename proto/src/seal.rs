@@ -21,7 +21,6 @@ impl Certificate {
     }
 
     /// Like [`seal`](Self::seal), with a prepared key.
-    #[doc(hidden)]
     pub fn seal_with(&mut self, key: &Tagger) {
         self.seal = Bytes::new();
         self.seal = Bytes::copy_from_slice(&key.tag(&self.sealed_bytes()));

@@ -227,7 +227,6 @@ impl Connections {
 
     /// Shows `vet` the server's map before the first request to a group on each connection. The server
     /// may have restarted with other settings. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn vet_with(
         &self,
         vet: impl Fn(&UniverseMap) -> Result<(), Error> + Send + Sync + 'static,
@@ -237,7 +236,6 @@ impl Connections {
 
     /// Serves all later connections on `runtime`. Otherwise each connection runs on the runtime of
     /// the call that opens it, and stalls for all callers while that runtime is busy.
-    #[doc(hidden)]
     pub fn run_on(&self, runtime: Handle) {
         let _ = self.inner.runtime.set(runtime);
     }
@@ -250,7 +248,6 @@ impl Connections {
 
     /// Sends a call to a group's replica on a node. Returns `None` as soon as it is known that no
     /// reply will arrive. The call may then have been executed (X9).
-    #[doc(hidden)]
     pub fn send(
         &self,
         to: &Target,
@@ -264,7 +261,6 @@ impl Connections {
     ///
     /// # Errors
     /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses.
-    #[doc(hidden)]
     pub fn call_group(
         &self,
         to: &Target,
@@ -278,7 +274,6 @@ impl Connections {
     ///
     /// # Errors
     /// As for [`control`](Self::control).
-    #[doc(hidden)]
     pub async fn readiness(&self, to: &Target, within: Duration) -> Result<Readiness, CallError> {
         let request = NodeOperation::Readiness.into_message();
         let answer = match self.control(to, &request, within).await {

@@ -54,10 +54,8 @@
 mod accept;
 mod calls;
 pub mod connection;
-#[doc(hidden)]
 pub mod delays;
 mod dial;
-#[doc(hidden)]
 pub mod disk;
 mod dispatch;
 mod envelope;
@@ -66,7 +64,6 @@ mod frames;
 pub mod hello;
 mod limit;
 pub mod links;
-#[doc(hidden)]
 pub mod question;
 pub mod security;
 pub mod server;
@@ -74,7 +71,6 @@ mod socket;
 mod stream;
 pub mod trace;
 
-#[doc(hidden)]
 pub use accept::connections_with;
 pub use accept::{Accepted, connections};
 pub use connection::{CallError, Connections};
@@ -87,7 +83,6 @@ pub use limit::ConnectionLimit;
 pub use links::{Links, LinksConfig};
 pub use security::{Caller, Security};
 pub use server::{Backend, Server};
-#[doc(hidden)]
 pub use socket::Socket;
 /// The attribute macro required to implement [`Backend`].
 pub use tonic::async_trait;

@@ -47,7 +47,6 @@ const ALPN_JSON: &[u8] = b"http/1.1";
 
 /// Who may complete a TLS handshake with a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Clients {
     /// Only clients with a certificate.
     Certified,
@@ -58,9 +57,10 @@ pub enum Clients {
 }
 
 /// How connections are protected.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum Security {
     /// Plaintext: every client that can reach the port has full access.
+    #[default]
     Plaintext,
     /// Mutual TLS.
     Tls(Arc<Tls>),
@@ -273,14 +273,12 @@ impl Tls {
     ///
     /// # Errors
     /// Reports which file is invalid, and why.
-    #[doc(hidden)]
     pub fn serve_as(&self, node: NodeId, revoked: Option<PathBuf>) -> Result<(), SecurityError> {
         *self.loaded.lock() = load(&self.files, Role { node: Some(node), revoked })?;
         Ok(())
     }
 
     /// When the node's certificate expires, and why changed files are not in use.
-    #[doc(hidden)]
     pub fn state(&self) -> (Option<SystemTime>, Option<String>) {
         self.check_files();
         let loaded = self.loaded.lock();

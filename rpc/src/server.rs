@@ -48,7 +48,6 @@ pub(crate) type Lockers = Mutex<BTreeSet<u64>>;
 
 /// What a caller asks a server to do.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub enum Asked<'a> {
     /// A request to a group.
     Call(&'a Call),
@@ -61,7 +60,6 @@ pub enum Asked<'a> {
 }
 
 /// The part of the application that handles requests and messages.
-#[doc(hidden)]
 #[async_trait]
 pub trait Backend: Send + Sync + 'static {
     /// Whether a caller may use the connections that are reserved for administrators (Y18).
@@ -154,7 +152,6 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the listener has no address.
-    #[doc(hidden)]
     pub fn listen(
         listener: TcpListener,
         security: Security,

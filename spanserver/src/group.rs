@@ -13,7 +13,6 @@ use crate::disks::Disks;
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
-#[doc(hidden)]
 use crate::plants;
 use crate::server::{Answer, Message, Output};
 use crate::settings::Settings;
@@ -356,7 +355,6 @@ impl Group {
 
     /// Whether the replica sleeps (P5), rests or ends a rest (L10). A leader then serves at once, or
     /// after one sync, whatever its own lease says.
-    #[doc(hidden)]
     pub fn is_dormant(&self) -> bool {
         self.replica.asleep().is_some() || self.replica.rests() || self.renews
     }

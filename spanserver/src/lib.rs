@@ -37,26 +37,21 @@
 #![cfg_attr(target_family = "wasm", allow(dead_code))]
 
 mod beats;
-#[doc(hidden)]
 pub mod disks;
 mod envelope;
 pub mod group;
-#[doc(hidden)]
 pub mod keepers;
 #[cfg(test)]
 mod level_tests;
 mod levels;
 pub mod meta;
 mod pacer;
-#[doc(hidden)]
 pub mod peers;
-#[doc(hidden)]
 pub mod plants;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
 #[cfg(not(target_family = "wasm"))]
 pub mod runtime;
-#[doc(hidden)]
 pub mod salvage;
 pub mod server;
 mod settings;
@@ -65,11 +60,9 @@ pub mod snapshot;
 pub mod storage;
 mod timers;
 
-#[doc(hidden)]
 pub use envelope::{Envelope, Pace};
 pub use levels::Levels;
 pub use meta::{found, hosted};
-#[doc(hidden)]
 pub use server::{Actions, Input};
 pub use server::{Answer, Beat, BeatTaken, Message, Output, Persist, Places, Server};
 pub use settings::Settings;

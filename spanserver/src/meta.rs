@@ -514,7 +514,6 @@ fn portion_op(group: GroupId, txn: TxnId, number: u32, record: Option<&PortionRe
 ///
 /// # Errors
 /// The disk cannot be read.
-#[doc(hidden)]
 pub fn unwritten_from(
     engine: &dyn Engine,
     group: GroupId,

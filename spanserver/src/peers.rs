@@ -58,7 +58,6 @@ impl Run {
 
 /// The state of a node at the moment of a probe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Vitals {
     /// The disk's [`synced`](Engine::synced) number.
     pub synced: u64,

@@ -38,7 +38,6 @@ pub struct Salvage<'e> {
 }
 
 /// The start of a range.
-#[doc(hidden)]
 pub enum Stretch {
     /// Its first rows.
     Rows(Page),

@@ -9,7 +9,6 @@ mod retire;
 mod touched;
 
 pub use answer::Answer;
-#[doc(hidden)]
 pub use horizon::Horizons;
 pub use message::{Beat, BeatTaken, Message};
 
@@ -52,7 +51,6 @@ const DISK_BYTES_PER_MS: u64 = 16 << 10;
 const PORTIONS_AHEAD: u64 = 64;
 
 /// An input to [`Server::advance`].
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
     /// A message from a server, which may be this one.
@@ -88,7 +86,6 @@ pub enum Input {
 }
 
 /// The actions that [`Server::advance`] requests.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Actions {
@@ -179,10 +176,8 @@ pub struct Server {
     next_batch: u64,
     sizes: Sizes,
     /// The caller keeps this up to date.
-    #[doc(hidden)]
     pub disks: Disks,
     /// The memory for the locks of the node's other shards.
-    #[doc(hidden)]
     pub other_lock_bytes: usize,
 }
 
@@ -291,19 +286,16 @@ impl Server {
     }
 
     /// The space that the unwritten portions of all groups will need (Z22).
-    #[doc(hidden)]
     pub fn owed_bytes(&self) -> u64 {
         self.large.values().map(|(owed, _)| *owed).fold(0, u64::saturating_add)
     }
 
     /// The memory for the locks of large transactions in all groups (Z23).
-    #[doc(hidden)]
     pub fn lock_bytes(&self) -> usize {
         self.large.values().map(|(_, locks)| locks).sum()
     }
 
     /// Shrinks the portions, before the first step of a simulation (Z18).
-    #[doc(hidden)]
     pub fn set_sizes(&mut self, sizes: Sizes) {
         self.sizes = sizes;
         self.groups.values_mut().for_each(|group| group.set_sizes(sizes));
@@ -315,25 +307,21 @@ impl Server {
     }
 
     /// Sets the length of leases that the universe asks for (L9).
-    #[doc(hidden)]
     pub fn set_lease(&mut self, lease_ms: u64) {
         self.pacer.wanted_ms = lease_ms;
     }
 
     /// Says whether the clock is `cluster`. Votes then also cover 4ε.
-    #[doc(hidden)]
     pub fn set_cluster_time(&mut self, is_used: bool) {
         self.pacer.has_cluster_time = is_used;
     }
 
     /// The length of the votes that this server grants.
-    #[doc(hidden)]
     pub fn lease_ms(&self) -> u64 {
         self.pacer.lease_ms
     }
 
     /// The longest round trip that this server or a peer has measured.
-    #[doc(hidden)]
     pub fn round_trip(&self) -> Duration {
         Duration::from_millis(self.pacer.round_trip_ms)
     }
@@ -375,7 +363,6 @@ impl Server {
     }
 
     /// Processes a batch of inputs at one instant.
-    #[doc(hidden)]
     pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
         let mut out = Output::default();
         let (mut scans, mut work) = (Vec::new(), 0);
@@ -493,7 +480,6 @@ impl Server {
 
     /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when
     /// that batch is synced, which saves them the way through [`Input::Persisted`].
-    #[doc(hidden)]
     pub fn take_held(&mut self, batch: u64) -> Vec<(NodeId, Envelope)> {
         let held = self.held.iter_mut().rev().find(|held| held.batch == batch);
         let Some(held) = held else { return Vec::new() };
@@ -534,7 +520,6 @@ impl Server {
     }
 
     /// Calls `run` if a read needs no step (R15). The engine must have the versions of all earlier steps.
-    #[doc(hidden)]
     pub fn read_directly<T>(
         &mut self,
         now: Interval,

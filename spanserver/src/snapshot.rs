@@ -83,7 +83,6 @@ pub struct Pins {
 }
 
 /// A part of a snapshot, as it was read from the disk.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Chunk {
     pub(crate) group: GroupId,
@@ -110,7 +109,6 @@ impl From<StorageError> for Unread {
 
 impl Pins {
     /// Sets the round trip from which later snapshots take the size of their parts.
-    #[doc(hidden)]
     pub fn set_round_trip(&mut self, round_trip: Duration) {
         self.round_trip = round_trip;
     }
@@ -120,7 +118,6 @@ impl Pins {
     ///
     /// # Errors
     /// I/O errors and corruption, which are fatal.
-    #[doc(hidden)]
     pub fn read_chunk(
         &mut self,
         engine: &dyn Engine,

@@ -91,13 +91,11 @@ pub trait Clock: Send + Sync {
     }
 
     /// Whether the bound spans time masters that have no majority (T4).
-    #[doc(hidden)]
     fn spans_masters(&self) -> bool {
         false
     }
 
     /// With cluster time, nothing may expire by a later time than this (T19). Other clocks have none.
-    #[doc(hidden)]
     fn expiry_limit(&self) -> Option<crate::Timestamp> {
         None
     }

@@ -80,7 +80,6 @@ impl Key {
     }
 
     /// Prepares the key for many tags.
-    #[doc(hidden)]
     pub fn tagger(&self) -> Tagger {
         Tagger(self.mac(&[]))
     }
@@ -97,7 +96,6 @@ impl Key {
 }
 
 /// A key whose two blocks are hashed already.
-#[doc(hidden)]
 pub struct Tagger(Hmac<Sha256>);
 
 impl Tagger {

@@ -58,7 +58,6 @@
 
 pub mod bound;
 mod clock;
-#[doc(hidden)]
 pub mod cluster;
 pub mod daemon;
 mod duration;
@@ -82,16 +81,8 @@ pub use truetime::TrueTime;
 /// any release, but a seed must give the same run everywhere, also in a browser.
 pub type SeededRng = rand::rngs::Xoshiro256PlusPlus;
 
-/// What other crates of the workspace need. It is not part of the API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::duration::{parse_nanoseconds, unit_nanoseconds};
-
-    /// Returns whether the daemon has withdrawn the bound because the clock drifts too fast (T5).
-    pub fn is_evicted_for_drift(daemon: &crate::daemon::Daemon) -> bool {
-        daemon.is_evicted_for_drift()
-    }
-}
+pub use duration::parse_nanoseconds;
+pub use duration::unit_nanoseconds;
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]

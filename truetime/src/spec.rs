@@ -15,12 +15,9 @@
 //!
 //! [`SimulatedSpec`] describes the settings of a simulated clock.
 
-mod choice;
 mod parse;
 #[cfg(test)]
 mod tests;
-
-pub use choice::{ClockChoice, ClockChoices};
 
 use crate::providers::{Drift, LOCAL_EPSILON_US, Skew};
 use std::collections::BTreeMap;
@@ -164,17 +161,25 @@ pub struct MastersSpec {
     pub key_file: Option<String>,
     /// Whether a clock that exceeds the applied drift rate becomes broken (T5).
     pub evict: bool,
+    /// Whether a poll without a majority takes the span of the masters' answers (T4).
+    pub spans: bool,
 }
 
 impl MastersSpec {
     /// Creates a specification with these masters and default settings.
     pub fn new(addresses: Vec<String>) -> MastersSpec {
-        MastersSpec { addresses, poll_ms: 30_000, drift_ppm: 200, key_file: None, evict: true }
+        MastersSpec {
+            addresses,
+            poll_ms: 30_000,
+            drift_ppm: 200,
+            key_file: None,
+            evict: true,
+            spans: false,
+        }
     }
 }
 
 /// The settings of `cluster[:after=µs,offset=µs]`. Only a server can have this clock.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSpec {
     /// A cold start begins above this time.
@@ -211,10 +216,7 @@ impl ClockSpecs {
     /// # Errors
     /// Returns the first error, with its position.
     pub fn parse<T: AsRef<str>>(texts: &[T]) -> Result<ClockSpecs, SpecError> {
-        let choices = ClockChoices::parse(texts)?;
-        let spanning =
-            texts.iter().find(|text| ClockChoices::parse(&[text]).is_ok_and(|it| it.spans()));
-        spanning.map_or(Ok(choices.specs()), |text| Err(parse::without_span(text.as_ref())))
+        parse::specs(texts.iter().map(AsRef::as_ref))
     }
 
     /// Returns the clock for `node`.
@@ -245,6 +247,12 @@ pub struct ClockChange {
     pub lie_us: Option<u64>,
     /// Sets [`SimulatedSpec::hasty`].
     pub hasty: Option<bool>,
+    /// Sets [`SimulatedSpec::evict`].
+    pub evict: Option<bool>,
+    /// Sets [`SimulatedSpec::applied_ppm`].
+    pub applied_ppm: Option<u32>,
+    /// Sets [`SimulatedSpec::check_ms`].
+    pub check_ms: Option<u64>,
 }
 
 impl ClockChange {
@@ -276,31 +284,6 @@ impl ClockChange {
             skew.lie_ns = lie_us.saturating_mul(1_000);
         }
         skew.hasty = self.hasty.unwrap_or(skew.hasty);
-    }
-}
-
-/// A change to any settings of a running simulated clock.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Adjustment {
-    /// The change to its errors.
-    pub change: ClockChange,
-    pub(crate) evict: Option<bool>,
-    pub(crate) applied_ppm: Option<u32>,
-    pub(crate) check_ms: Option<u64>,
-}
-
-impl From<ClockChange> for Adjustment {
-    fn from(change: ClockChange) -> Adjustment {
-        Adjustment { change, ..Adjustment::default() }
-    }
-}
-
-impl FromStr for Adjustment {
-    type Err = SpecError;
-
-    fn from_str(text: &str) -> Result<Adjustment, SpecError> {
-        parse::adjustment(text, &parse::CHANGES)
     }
 }
 
@@ -337,8 +320,7 @@ impl FromStr for ClockSpec {
     type Err = SpecError;
 
     fn from_str(text: &str) -> Result<ClockSpec, SpecError> {
-        let ClockChoice { spec, spans } = text.parse()?;
-        if spans { Err(parse::without_span(text)) } else { Ok(spec) }
+        parse::spec(text, 0)
     }
 }
 
@@ -346,7 +328,7 @@ impl FromStr for ClockChange {
     type Err = SpecError;
 
     fn from_str(text: &str) -> Result<ClockChange, SpecError> {
-        parse::adjustment(text, &parse::CHANGES[..parse::ERRORS]).map(|all| all.change)
+        parse::change(text)
     }
 }
 
@@ -407,6 +389,9 @@ impl fmt::Display for MastersSpec {
         }
         if self.evict != usual.evict {
             f.write_str(",evict=off")?;
+        }
+        if self.spans {
+            f.write_str(",span")?;
         }
         Ok(())
     }

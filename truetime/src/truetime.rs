@@ -70,7 +70,6 @@ impl TrueTime {
     }
 
     /// Withdraws the bound for a reason that the provider cannot know (Y13). `None` restores it.
-    #[doc(hidden)]
     pub fn set_doubt(&self, doubt: Option<(Status, String)>) {
         let mut known = self.inner.doubt.lock().unwrap_or_else(PoisonError::into_inner);
         self.inner.is_doubted.store(doubt.is_some(), Ordering::Release);
@@ -82,7 +81,6 @@ impl TrueTime {
     ///
     /// # Errors
     /// [`ClockError`] if the provider has no bound (T5).
-    #[doc(hidden)]
     pub fn read_own(&self) -> Result<Reading, ClockError> {
         let Inner { clock, earliest, latest, .. } = self.inner.as_ref();
         // Load both values before reading the clock. Otherwise a concurrent call could raise them
@@ -160,13 +158,11 @@ impl TrueTime {
     }
 
     /// See [`Clock::spans_masters`].
-    #[doc(hidden)]
     pub fn spans_masters(&self) -> bool {
         self.inner.clock.spans_masters()
     }
 
     /// See [`Clock::expiry_limit`].
-    #[doc(hidden)]
     pub fn expiry_limit(&self) -> Option<Timestamp> {
         self.inner.clock.expiry_limit()
     }

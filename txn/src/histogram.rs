@@ -10,7 +10,6 @@ pub const BOUNDS_US: [u64; 21] = [
 
 /// Counts durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Histogram {
     /// The number of durations in each bucket.
     pub buckets: [u64; BOUNDS_US.len() + 1],

@@ -38,17 +38,12 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod client;
-#[doc(hidden)]
 pub mod direct;
-#[doc(hidden)]
 pub mod histogram;
 pub mod minutes;
-#[doc(hidden)]
 pub mod plants;
 pub mod server;
-#[doc(hidden)]
 pub mod sizes;
-#[doc(hidden)]
 pub mod sorter;
 mod two_phase;
 

@@ -14,7 +14,7 @@ pub use catalog::{catalog, catalog_without_policies};
 pub use s3::{SCHEME, is_url};
 
 use backup::BackupError;
-use backup::internal::{Disk, Store};
+use backup::{Disk, Store};
 use cipher::Cipher;
 use s3::S3;
 use std::collections::BTreeMap;

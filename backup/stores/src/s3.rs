@@ -1,6 +1,6 @@
 //! S3 and compatible services. The variables `AWS_*` configure the client.
 
-use backup::internal::Store;
+use backup::Store;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::client::{
     HttpClient, HttpConnector, HttpRequest, HttpRequestBody, ReqwestConnector,

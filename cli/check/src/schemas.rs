@@ -15,7 +15,7 @@ pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     seeds::in_universe(async |universe, _| {
         let databases = universe.databases();
         databases.raise(NEWEST).await.map_err(Exit::failed)?;
-        let connect = |wrap: Wrap<'_>| client::internal::replace_client(universe, wrap);
+        let connect = |wrap: Wrap<'_>| universe.replace_client(wrap);
         let check = async |seed| schemas::run(databases, &connect, seed).await;
         seeds::run(seeds, "agreed", "difference", check).await
     })

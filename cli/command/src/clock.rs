@@ -5,7 +5,6 @@ pub mod show;
 use crate::exit::Exit;
 use clap::Args;
 use client::{Builder, ClockSpec, ClockSpecs};
-use truetime::spec::ClockChoices;
 
 /// The `--clock` flag.
 #[derive(Debug, Default, Args)]
@@ -48,8 +47,8 @@ impl Clocks {
     ///
     /// # Errors
     /// A `--clock` value is not a valid clock specification.
-    pub fn choices(&self) -> Result<ClockChoices, Exit> {
-        ClockChoices::parse(&self.clock).map_err(|error| Exit::Usage(format!("--clock: {error}")))
+    pub fn specs(&self) -> Result<ClockSpecs, Exit> {
+        ClockSpecs::parse(&self.clock).map_err(|error| Exit::Usage(format!("--clock: {error}")))
     }
 
     /// Whether the flag is present.
@@ -64,8 +63,8 @@ impl Clocks {
     /// # Errors
     /// A `--clock` value is not a valid clock specification.
     pub fn apply(&self, builder: Builder) -> Result<Builder, Exit> {
-        let choices = self.choices()?;
-        for (whose, spec) in named(&choices.specs()) {
+        let specs = self.specs()?;
+        for (whose, spec) in named(&specs) {
             if let ClockSpec::Simulated(spec) = spec
                 && !spec.is_honest()
                 && !spec.evict
@@ -77,7 +76,7 @@ impl Clocks {
             }
         }
         let on_wait = |text: &str| eprintln!("meridian: {text}");
-        Ok(builder.clock_choices(choices).on_wait(on_wait))
+        Ok(builder.clocks(specs).on_wait(on_wait))
     }
 }
 

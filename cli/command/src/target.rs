@@ -219,15 +219,17 @@ impl Target {
 /// The connection fails, or a flag is wrong. The message includes the error's hint, if there is
 /// one.
 pub async fn connect(addresses: &[String], tls: &Tls, clocks: &Clocks) -> Result<Opened, Exit> {
-    let choices = clocks.choices()?;
-    if let Some(node) = choices.nodes.keys().next() {
+    let specs = clocks.specs()?;
+    if let Some(node) = specs.nodes.keys().next() {
         return Err(Exit::Usage(format!(
             "--clock n{node}=…: a server sets its clock when it starts; with --connect, set only \
              the clock of this client: --clock SPEC"
         )));
     }
-    let clock = clocks.is_given().then(|| choices.of_client().clone());
-    match Cluster::connect_with(addresses, tls.security()?, clock).await {
+    let clock = clocks.is_given().then(|| specs.of_client().clone());
+    match Cluster::connect(addresses, client::ConnectOptions { security: tls.security()?, clock })
+        .await
+    {
         Ok(cluster) => Ok(Opened::Servers(Arc::new(cluster))),
         Err(error) => {
             let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));

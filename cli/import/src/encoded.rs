@@ -3,7 +3,7 @@
 use crate::batches::FileRow;
 use crate::columns::{Columns, Matched};
 use sql::catalog::Table;
-use sql::internal::{EncodedRow, RowEncoder};
+use sql::{EncodedRow, RowEncoder};
 use sql::{Error, Row, Value};
 use std::sync::Arc;
 

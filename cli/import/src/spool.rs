@@ -6,7 +6,7 @@ use crate::encoded::{EncodedBatch, Encoding};
 use crate::file::rows::ReadError;
 use bytes::Bytes;
 use postcard::{DeserializerError, UnexpectedEnd};
-use sql::internal::EncodedRow;
+use sql::EncodedRow;
 use sql::sorter::{Sorted, Sorter, TemporaryFiles};
 use sql::{Error, Row, Value};
 use std::collections::HashMap;

@@ -9,7 +9,7 @@ use crate::file::rows::ReadError;
 use crate::pattern;
 use crate::spool::Cut;
 use meridian_command::output::plural;
-use sql::internal::FileTable;
+use sql::FileTable;
 use sql::{Error, Field, Row, Type, Value};
 use std::fs::File;
 use std::io::Write;

@@ -5,7 +5,7 @@ use meridian_command::clock::show;
 use meridian_command::target::{Opened, reports};
 use std::path::PathBuf;
 use std::sync::Arc;
-use truetime::spec::Adjustment;
+use truetime::spec::ClockChange;
 
 /// The clocks of a universe.
 pub enum ClockView {
@@ -48,7 +48,7 @@ impl ClockView {
             "" => None,
             name => Some(name.parse().map_err(refused)?),
         };
-        let change: Option<Adjustment> = match change.trim() {
+        let change: Option<ClockChange> = match change.trim() {
             "" => None,
             change => Some(change.parse().map_err(|error| format!("{error}"))?),
         };
@@ -66,14 +66,14 @@ fn refused(error: ClockChangeError) -> String {
 fn local(
     clocks: &Clocks,
     whose: Option<Whose>,
-    change: Option<&Adjustment>,
+    change: Option<&ClockChange>,
 ) -> Result<Vec<String>, String> {
     if let Some(whose) = whose {
         if !clocks.all().iter().any(|clock| clock.whose == whose) {
             return Err(refused(ClockChangeError::Unknown(whose.to_string())));
         }
         if let Some(change) = change {
-            clocks.adjust(whose, change).map_err(refused)?;
+            clocks.set(whose, change).map_err(refused)?;
         }
     }
     let mut all = clocks.all();

@@ -1,8 +1,8 @@
 //! The files that one statement reads with `FROM 'sales.csv'`.
 
 use meridian_import::Headings;
-use sql::internal::{FileTable, Files};
 use sql::{Code, Error, ErrorKind};
+use sql::{FileTable, Files};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;

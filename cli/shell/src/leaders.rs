@@ -1,7 +1,6 @@
 //! `\leaders`: lists the groups with their leaders and those leaders' clocks, and moves a leader.
 
 use super::{ClockView, ShellError};
-use client::internal::group_status;
 use client::{GroupId, GroupStatus, NodeId};
 use meridian_command::interrupt::ctrl_c;
 use proto::operation::Operation;
@@ -80,7 +79,9 @@ fn parse(argument: &str) -> Option<(GroupId, NodeId)> {
 /// The status of each group at the replica that knows its newest leader.
 async fn groups(view: &ClockView, database: &Database) -> BTreeMap<GroupId, GroupStatus> {
     let mut all = match view {
-        ClockView::Here { groups, .. } => group_status(database.client(), *groups).await,
+        ClockView::Here { groups, .. } => {
+            client::Universe::status_through(database.client(), *groups).await
+        }
         ClockView::Elsewhere(cluster) => cluster.status().await,
     };
     all.retain(|status| !status.removed);

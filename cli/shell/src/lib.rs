@@ -432,7 +432,7 @@ async fn print_result(
     }
     session.watch_moves(Some(watcher()));
     session.watch_jobs(Some(view.jobs.watcher()));
-    let executed = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await;
+    let executed = session.run_parsed(&parsed, &sql::NO_PARAMS).await;
     session.watch_moves(None);
     session.watch_jobs(None);
     view.jobs.end();

@@ -210,7 +210,7 @@ async fn learn_system(shell: &Shell, names: &mut crate::editor::Names) {
 
 /// Adds an entry to the history, unless it may contain a password (U8).
 fn remember(editor: &mut Editor<EditorHelper, FileHistory>, entry: &str) {
-    if !sql::internal::holds_secret(entry) {
+    if !sql::holds_secret(entry) {
         let _ = editor.add_history_entry(entry.trim());
     }
 }

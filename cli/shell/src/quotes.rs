@@ -4,8 +4,8 @@
 //! unless a string is usual in that place. The prompt warns, and asks before a change.
 
 use sql::catalog::quoted_name;
-use sql::internal::{Place, QuoteJudge};
 use sql::{Code, Error, Literal, Value};
+use sql::{Place, QuoteJudge};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

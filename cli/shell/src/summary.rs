@@ -52,7 +52,7 @@ async fn scan(session: &mut Session, query: &str, judge: Judge) -> Result<Vec<Ro
         .parse(query)?
         .with_files(Arc::new(StatementFiles::new(Default::default())));
     let parsed = parsed.with_judge(Arc::new(judge));
-    let mut result = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await?;
+    let mut result = session.run_parsed(&parsed, &sql::NO_PARAMS).await?;
     let mut summaries = vec![Summary::default(); result.columns.len()];
     while let Some(batch) = result.next_batch().await? {
         for row in batch {

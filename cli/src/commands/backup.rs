@@ -4,8 +4,8 @@
 pub mod place;
 pub mod served;
 
-use backup::internal::{Output, back_up_to};
 use backup::{BackupError, Manifest, Progress, Wanted, from_text, text};
+use backup::{Output, back_up_to};
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
 use meridian_command::exit::Exit;

@@ -7,8 +7,8 @@ mod users;
 
 use super::backup::place::{Encryption, Place};
 use super::backup::{Moment, per_second, refused};
-use backup::internal::{open_at, restore_beside};
 use backup::{Chain, text};
+use backup::{open_at, restore_beside};
 use clap::Args;
 use client::Universe;
 use database::{Chosen, failed, note_policies};
@@ -246,7 +246,7 @@ async fn place_leaders(client: &Client, saved: &SavedDatabase) -> Result<(), sql
     // A salvaged catalog can be invalid.
     let options = saved.tables().map(|catalog| catalog.objects.database_options());
     let options = options.unwrap_or_default();
-    let found = options.iter().find(|(name, _)| name == sql::internal::DEFAULT_LEADER);
+    let found = options.iter().find(|(name, _)| name == sql::DEFAULT_LEADER);
     let Some((_, zone)) = found else { return Ok(()) };
     let place = |txn: ReadWrite| async move {
         txn.set_leader_zone(saved.prefix.as_bytes(), Some(zone.as_str()));

@@ -2,7 +2,7 @@
 
 use super::backup::place::{Encryption, Place};
 use super::backup::{now, refused};
-use backup::internal::write_salvaged;
+use backup::write_salvaged;
 use backup::{BackupError, text};
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
@@ -107,8 +107,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Exit> {
     };
     // Schema changes take effect after their commits, so the backup's time must be later.
     // A ceiling lies seconds above the last cluster time, which may be far from this machine's.
-    let ceiling =
-        arguments.data.iter().filter_map(|folder| cluster::internal::ceiling_in(folder)).max();
+    let ceiling = arguments.data.iter().filter_map(|folder| cluster::ceiling_in(folder)).max();
     let identity = (&folders.universe[..], ceiling.unwrap_or_else(now).max(*newest));
     let manifest =
         write_salvaged((&*store, to), &catalog(), identity, read, accept).map_err(refused)?;

@@ -107,18 +107,11 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         query_memory: settings.query_memory,
         query_disk: settings.query_disk,
         log_slow: settings.log_slow,
-        caches: settings.caches,
         console: settings.console.clone(),
         console_hosts: settings.console_hosts(),
         admin_password: settings.admin_password_file.as_deref().map(admin_password).transpose()?,
-        access_log: settings.access_log.clone(),
-        revoked: settings.tls_crl.clone(),
-        disk_reserve: settings.disk_reserve,
-        cluster_time: settings.cluster_time,
-        spans_masters: settings.spans_masters,
-        report: Some(std::sync::Arc::new(report)),
         dropped_lines,
-        config: settings.config()?,
+        config: cluster::Config { report: Some(std::sync::Arc::new(report)), ..settings.config()? },
     };
     meridian_node::run(options, Box::pin(stop), Box::new(print_ready)).await.map_err(|error| {
         match error {

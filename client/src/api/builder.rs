@@ -9,7 +9,7 @@ use {
     crate::{Builder, OpenError, Universe},
     std::path::Path,
     std::time::Duration,
-    truetime::spec::ClockChoices,
+    truetime::spec::ClockSpecs,
 };
 
 /// The settings of a universe, from [`Db::builder`].
@@ -115,9 +115,9 @@ impl DbBuilder {
     }
 
     pub(super) fn into_servers(self) -> Result<Builder, Error> {
-        let clocks = ClockChoices::parse(&self.clocks);
+        let clocks = ClockSpecs::parse(&self.clocks);
         let clocks = clocks.map_err(|error| OpenError::Invalid(error.to_string()))?;
-        Ok(self.servers.unwrap_or_default().clock_choices(clocks))
+        Ok(self.servers.unwrap_or_default().clocks(clocks))
     }
 
     async fn embed(self, address: &str) -> Result<Db, Error> {

@@ -43,8 +43,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use transport::{Refresher, Remote};
-use truetime::providers::{HostTime, Nodes, NodesConfig, SharedHostTime, open_choice};
-use truetime::spec::{ClockChoice, ClockSpec};
+use truetime::providers::{HostTime, Nodes, NodesConfig, SharedHostTime, open};
+use truetime::spec::ClockSpec;
 use truetime::{ClockError, Reading, Sources, TrueTime};
 use txn::client::{Client, ClientConfig, SharedLayout};
 use wire::Wire;
@@ -60,18 +60,12 @@ const CLOCK_TIMEOUT: Duration = Duration::from_secs(15);
 const CLOCK_POLL_EVERY: Duration = Duration::from_millis(20);
 
 /// Connection options.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ConnectOptions {
     /// TLS with a client certificate, or plaintext.
     pub security: Security,
     /// The client's clock. If `None`, the client gets the time from the servers.
     pub clock: Option<ClockSpec>,
-}
-
-impl Default for ConnectOptions {
-    fn default() -> ConnectOptions {
-        ConnectOptions { security: Security::Plaintext, clock: None }
-    }
 }
 
 /// A connection to a cluster of servers. Dropping it has the same effect as [`close`](Self::close).
@@ -105,16 +99,7 @@ impl Cluster {
         addresses: &[A],
         options: ConnectOptions,
     ) -> Result<Cluster, ConnectError> {
-        Cluster::connect_with(addresses, options.security, options.clock.map(Into::into)).await
-    }
-
-    /// Like [`connect`](Self::connect), with all settings of `--clock`.
-    #[doc(hidden)]
-    pub async fn connect_with<A: AsRef<str>>(
-        addresses: &[A],
-        security: Security,
-        clock: Option<ClockChoice>,
-    ) -> Result<Cluster, ConnectError> {
+        let ConnectOptions { security, clock } = options;
         let addresses = addresses.iter().map(|address| address.as_ref().trim().to_owned());
         let addresses = check_addresses(addresses.collect())?;
         let wire = || Arc::new(wire::Grpc::new(security.clone())) as Arc<dyn Wire>;
@@ -129,7 +114,7 @@ impl Cluster {
     async fn connect_over(
         new_wire: impl Fn() -> Arc<dyn Wire>,
         addresses: Vec<String>,
-        clock: Option<ClockChoice>,
+        clock: Option<ClockSpec>,
     ) -> Result<Cluster, ConnectError> {
         let wire = new_wire();
         let map = Arc::new(MapCache::new(first_map(&wire, &addresses).await?));
@@ -148,7 +133,7 @@ impl Cluster {
             None if cluster_time::is_used(&map) => {
                 cluster_time::start(new_wire(), map.clone()).await?
             }
-            Some(choice) => own_clock(&choice, &mut host).await?,
+            Some(spec) => own_clock(&spec, &mut host).await?,
             None => {
                 let clock = Nodes::new(NodesConfig::default());
                 let mut updater =
@@ -369,11 +354,11 @@ async fn next_answer<T: 'static>(
 
 /// Opens the clock that the user has chosen, and waits for its bound.
 async fn own_clock(
-    choice: &ClockChoice,
+    spec: &ClockSpec,
     shared: &mut Option<SharedHostTime>,
 ) -> Result<TrueTime, ConnectError> {
     let mut host = HostTime::new();
-    if matches!(choice.spec, ClockSpec::Local { .. } | ClockSpec::Simulated(_)) {
+    if matches!(spec, ClockSpec::Local { .. } | ClockSpec::Simulated(_)) {
         // These clocks read the wall clock once, and then add the elapsed time. The wall clock may
         // be adjusted after one process starts and before the next, so all processes on this host
         // share one reading.
@@ -383,7 +368,7 @@ async fn own_clock(
         host = joined.host();
         *shared = Some(joined);
     }
-    let clock = open_choice(choice, host).map_err(ConnectError::Clock)?.clock;
+    let clock = open(spec, host).map_err(ConnectError::Clock)?.clock;
     let began = Instant::now();
     loop {
         match clock.read() {

@@ -6,7 +6,7 @@ use futures::FutureExt;
 use proto::universe::NodeInfo;
 use rpc::security::Security;
 use rpc::{CallError, Target};
-use sql::internal::{ServerService, UserService};
+use sql::{ServerService, UserService};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -26,7 +26,6 @@ mod error;
 mod guard;
 mod log;
 pub mod native;
-#[doc(hidden)]
 pub mod plants;
 mod question;
 mod request;

@@ -25,15 +25,15 @@ pub enum Question {
     SetLease(u64),
     /// Another node's probe (Y2, Y13). The probe and `T` are a `spanserver::peers::Probe`.
     Probe(NodeId, serde_json::Value),
-    /// What is wrong with the server. `T` is a list of `cluster::internal::Condition`.
+    /// What is wrong with the server. `T` is a list of `cluster::Condition`.
     Conditions,
     /// Whether the server is verifying its files (Y6); `true` begins that. `T` is `bool`.
     Verify(bool),
-    /// The statements that the server runs. `T` is a list of `sql::internal::RunningQuery`.
+    /// The statements that the server runs. `T` is a list of `sql::RunningQuery`.
     Queries,
     /// Ends the statement with this id, if the server runs it (Y17). `T` is `bool`.
     CancelQuery(u64),
-    /// The server's sessions. `T` is a list of `sql::internal::SessionEntry`.
+    /// The server's sessions. `T` is a list of `sql::SessionEntry`.
     Sessions {
         /// Only those in the database with this name.
         database: Option<String>,

@@ -4,10 +4,10 @@ use crate::api::{Failure, Page};
 use access::{DatabaseId, Error};
 use serde_json::{Value, json};
 use sql::catalog::Table;
-use sql::internal::{Interface, holds_secret};
 use sql::{
     Database, ErrorKind, Params, ResultSet, Session, StatementKind, StatementText, Value as Cell,
 };
+use sql::{Interface, holds_secret};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;

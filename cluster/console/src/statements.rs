@@ -5,7 +5,7 @@ use crate::recorder::STATEMENTS;
 use access::DatabaseId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sql::internal::Recent;
+use sql::Recent;
 use sql::{Database, Databases};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! Takes scheduled backups, and reports on them and on restores (Y11, Y12).
 
 use crate::LOG;
-use backup::internal::{Scheduler, schedules, unfinished_restore};
 use backup::{BackupError, text};
-use cluster::internal::Condition;
+use backup::{Scheduler, schedules, unfinished_restore};
+use cluster::Condition;
 use parking_lot::Mutex;
 use proto::schedule::Schedule;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::port::Port;
 use access::{Guard, Question};
-use cluster::internal::Handle;
+use cluster::Handle;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use meridian_console::{Console, Recorder, Settings, Universe};

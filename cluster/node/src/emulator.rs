@@ -5,8 +5,7 @@ use crate::port::Port;
 use crate::program::Parts;
 use crate::{Error, Threads};
 use access::{AccessLog, Guard, Question, Start};
-use client::internal::{has_users, nodes};
-use cluster::internal::Embedded;
+use cluster::Embedded;
 use futures::FutureExt;
 use futures::future::{BoxFuture, pending, try_join_all};
 use meridian_console::{Recorder, Universe};
@@ -31,7 +30,7 @@ pub struct EmulatorPages {
 /// Creates the guard of an embedded universe. If its folder has users, the emulator's ports require
 /// them, like those of a server. The caller must run [`Guard::follow`].
 pub fn embedded_guard(universe: &client::Universe) -> Arc<Guard> {
-    let start = if has_users(universe) { Start::WithUsers } else { Start::WithoutUsers };
+    let start = if universe.has_users() { Start::WithUsers } else { Start::WithoutUsers };
     let guard =
         Guard::new(universe.client(), start, AccessLog::new(universe.folder().join("access.log")));
     let told = guard.clone();
@@ -66,7 +65,7 @@ impl EmulatorPages {
         query_memory: usize,
         threads: &Threads,
     ) -> Result<EmulatorPages, Error> {
-        let servers = nodes(universe).to_vec();
+        let servers = universe.nodes().to_vec();
         let recorder = Recorder::new(servers.clone(), universe.databases().clone());
         let parts = Parts {
             recorder: recorder.clone(),

@@ -7,10 +7,10 @@ use crate::program::{DroppedLines, Parts, ServerParts};
 use crate::spanner_api::Api;
 use crate::{Error, Postgres, Threads, spanner_gateway};
 use access::{Account, NewUser, Question, Rank, Request, Verifier};
-use backup::internal::Scheduler;
+use backup::Scheduler;
 use cluster::Server;
 use cluster::config::Config;
-use cluster::internal::{Extras, Handle, Program};
+use cluster::{Handle, Program};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture, join, join_all, select_all};
 use gateway::Origin;
@@ -21,7 +21,6 @@ use proto::universe::NodeState;
 use serde_json::Value;
 use sql::Databases;
 use std::future::pending;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -58,26 +57,12 @@ pub struct Options {
     pub query_disk: usize,
     /// Statements that take so long are logged.
     pub log_slow: Option<std::time::Duration>,
-    /// The memory of the storage's caches.
-    pub caches: spanserver::storage::CacheLimits,
     /// The address of the console, if the node serves it.
     pub console: Option<String>,
     /// The names in the console's URLs, beside those of loopback.
     pub console_hosts: Vec<String>,
     /// The password of the user `admin`, who is created if the universe has no users (U3).
     pub admin_password: Option<Verifier>,
-    /// The file of the access log, if it is not in the data folder.
-    pub access_log: Option<PathBuf>,
-    /// The file with the lists of revoked certificates.
-    pub revoked: Option<PathBuf>,
-    /// The free bytes below which the disk counts as full, in place of the default.
-    pub disk_reserve: Option<u64>,
-    /// Cluster time, which replaces the clock of `config`.
-    pub cluster_time: Option<cluster::internal::ClusterSpec>,
-    /// The setting `span` of a clock that follows time masters (T4).
-    pub spans_masters: bool,
-    /// The program's files for `meridian admin report`.
-    pub report: Option<Arc<dyn cluster::internal::ReportFiles>>,
     /// See [`DroppedLines`].
     pub dropped_lines: DroppedLines,
 }
@@ -117,19 +102,13 @@ async fn live(
     mut stop: BoxFuture<'static, Stop>,
     on_ready: impl Fn(&str),
 ) -> Result<(), Error> {
-    let extras = Extras {
+    let config = Config {
         unready: Some("the node has not opened all its ports"),
-        access_log: options.access_log.clone(),
         creates_users: options.admin_password.is_some(),
-        revoked: options.revoked.clone(),
-        disk_reserve: options.disk_reserve,
-        caches: options.caches,
-        cluster_time: options.cluster_time,
-        spans_masters: options.spans_masters,
-        report: options.report.clone(),
+        ..options.config.clone()
     };
     let server = tokio::select! {
-        started = start_server(options.config.clone(), extras) => started?,
+        started = start_server(config) => started?,
         Stop { reason, .. } = &mut stop => {
             info!(target: LOG, "{reason}: stopped before the start was complete");
             return Ok(());
@@ -285,13 +264,13 @@ async fn open_console(
 }
 
 /// Starts the node's groups and links, and warns about settings that give clients too much power.
-async fn start_server(config: Config, extras: Extras) -> Result<Server, Error> {
+async fn start_server(config: Config) -> Result<Server, Error> {
     if config.insecure {
         let listen = &config.listen;
         warn!(target: LOG, "--insecure: every host that reaches {listen} can change all data");
     }
     let allow_faults = config.allow_faults;
-    let server = Server::start_with(config, extras).await.map_err(Error::Start)?;
+    let server = Server::start(config).await.map_err(Error::Start)?;
     info!(target: LOG, "listening on {}", server.address());
     if allow_faults {
         warn!(target: LOG, "--allow-faults: clients can inject network and clock faults");

@@ -4,12 +4,12 @@
 use crate::backups::Backups;
 use crate::threads::Pulse;
 use access::Guard;
-use cluster::internal::{Condition, Program};
+use cluster::{Condition, Program};
 use futures::future::BoxFuture;
 use meridian_console::Recorder;
 use parking_lot::Mutex;
 use proto::NodeId;
-use sql::internal::Load;
+use sql::Load;
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -20,7 +20,6 @@ use crate::level::keep_level;
 use crate::map_cache::MapCache;
 use crate::pace::follow_lease;
 use crate::probes::{Probes, old_disk, probe_all};
-use crate::program::Extras;
 use crate::reserve::{Reserve, watch_disk};
 use crate::root::Root;
 use crate::time::{Provider, Time};
@@ -60,31 +59,27 @@ const ACCESS_LOG: &str = "access.log";
 const SHARDS: usize = 1;
 
 /// Starts a server.
-pub(super) async fn start(
-    versions: Versions,
-    config: Config,
-    extras: Extras,
-) -> Result<Server, StartError> {
+pub(super) async fn start(versions: Versions, config: Config) -> Result<Server, StartError> {
     config.check()?;
-    if extras.cluster_time.is_some_and(|spec| spec.offset_us.is_some()) && !config.allow_faults {
+    if config.cluster_time.is_some_and(|spec| spec.offset_us.is_some()) && !config.allow_faults {
         return Err(StartError::Invalid("an offset of the wall clock needs --allow-faults".into()));
     }
     let me = NodeId(config.node);
     if let Security::Tls(tls) = &config.security {
-        tls.serve_as(me, extras.revoked.clone())?;
+        tls.serve_as(me, config.revoked.clone())?;
     }
-    let reserve = Reserve::of(&config.data, extras.disk_reserve);
+    let reserve = Reserve::of(&config.data, config.disk_reserve);
     let is_full = reserve.look() < reserve.bytes;
-    adopt::if_embedded(&config, extras.spans_masters, versions.max).await?;
+    adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let time =
-        extras.cluster_time.map(|spec| Time::open(spec, &folder).map(Arc::new)).transpose()?;
+        config.cluster_time.map(|spec| Time::open(spec, &folder).map(Arc::new)).transpose()?;
     let (host, clock) = match &time {
         Some(time) => (
             None,
             Opened { clock: truetime::TrueTime::new(Provider(time.clone())), simulated: None },
         ),
-        None => open_clock(&config.clock, extras.spans_masters)?,
+        None => open_clock(&config.clock)?,
     };
     let (listener, address, pages) = open_ports(&config).await?;
     // Cluster time gets its bound from the probes, which start later.
@@ -98,18 +93,8 @@ pub(super) async fn start(
         Some(shared) => format!("{boot}:{}", shared.host().offset_ns()),
         None => boot,
     };
-    let start = Start {
-        versions,
-        config,
-        me,
-        folder,
-        clock,
-        advertised,
-        time,
-        host: host_name,
-        extras,
-        is_full,
-    };
+    let start =
+        Start { versions, config, me, folder, clock, advertised, time, host: host_name, is_full };
     start.run(listener, address, pages, host).await
 }
 
@@ -124,7 +109,6 @@ struct Start {
     advertised: String,
     /// The node's host, as in [`NodeInfo::host`].
     host: String,
-    extras: Extras,
     /// Whether the disk was below its reserve at the start.
     is_full: bool,
 }
@@ -145,7 +129,7 @@ impl Start {
         connections.run_on(tokio::runtime::Handle::current());
         let (map, engine) = self.open_universe(&connections).await?;
         connections.belong_to(&map.founding.cluster);
-        if self.config.insecure && (self.folder.identity.users || self.extras.creates_users) {
+        if self.config.insecure && (self.folder.identity.users || self.config.creates_users) {
             return Err(users::insecure());
         }
         self.prepare_time(&engine)?;
@@ -196,11 +180,11 @@ impl Start {
             is_insecure: self.config.insecure,
             program: OnceLock::new(),
             connections: ConnectionLimit::new(connections_max()),
-            health: HealthMonitor::new(self.extras.unready),
+            health: HealthMonitor::new(self.config.unready),
             probes,
-            reserve: Reserve::of(self.folder.path(), self.extras.disk_reserve),
+            reserve: Reserve::of(self.folder.path(), self.config.disk_reserve),
             expelled: watch::Sender::new(None),
-            report_files: self.extras.report.clone(),
+            report_files: self.config.report.clone(),
             clock: self.clock.clone(),
             zone: self.config.zone.clone(),
             address: self.advertised.clone(),
@@ -358,7 +342,7 @@ impl Start {
 
     fn open_engine(&self) -> Result<Rocks, StartError> {
         let engine = Rocks::open(&self.folder.database())?;
-        engine.limit_caches(self.extras.caches);
+        engine.limit_caches(self.config.caches);
         Ok(engine)
     }
 
@@ -401,12 +385,12 @@ impl Start {
     }
 
     fn guard(&self, client: Client) -> Arc<Guard> {
-        let start = match (self.extras.creates_users, self.folder.identity.users) {
+        let start = match (self.config.creates_users, self.folder.identity.users) {
             (true, _) => access::Start::CreatingUsers,
             (false, true) => access::Start::WithUsers,
             (false, false) => access::Start::WithoutUsers,
         };
-        let file = self.extras.access_log.clone();
+        let file = self.config.access_log.clone();
         Guard::new(
             client,
             start,

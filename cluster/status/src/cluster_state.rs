@@ -5,7 +5,7 @@
 //! one with the higher ballot is the newer leader. This module sends no requests, so tests can
 //! build their own states.
 
-pub use cluster::internal::Condition;
+pub use cluster::Condition;
 use proto::control::NodeReport;
 use proto::request::{GroupStatus, Members};
 use proto::universe::{Descriptor, NodeInfo, NodeState, PlacementOptions, UniverseMap};
@@ -29,7 +29,7 @@ pub struct ClusterState {
     /// The longest votes that a node reports (L9). `None` if none has answered.
     pub lease: Option<Duration>,
     /// The keepers, if the universe has cluster time.
-    pub time: Option<cluster::internal::Overview>,
+    pub time: Option<cluster::Overview>,
     /// The round trip between each two zones.
     pub round_trips: BTreeMap<[String; 2], Duration>,
     /// The read requests that each node has answered since its start.

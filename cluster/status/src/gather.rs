@@ -2,7 +2,7 @@
 
 use crate::cluster_state::{Answer, ClusterState, Group};
 use access::Question;
-use cluster::internal::PaceReport;
+use cluster::PaceReport;
 use futures::future::{join, join_all, join3};
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::{Call, Operation, Readiness};

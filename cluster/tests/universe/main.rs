@@ -160,17 +160,11 @@ fn config(node: u32, data: &Path, join: impl Iterator<Item = String>) -> Config 
     Config {
         node,
         listen: "127.0.0.1:0".into(),
-        advertise: None,
         data: data.to_owned(),
         join: join.collect(),
         zone: format!("z{node}"),
         clock: "local".parse().expect("a clock"),
-        security: Security::Plaintext,
-        http: None,
-        init: None,
-        allow_faults: false,
-        limits: placement::Limits::default(),
-        insecure: false,
+        ..Config::default()
     }
 }
 

@@ -10,9 +10,9 @@ use crate::registry::schema_status;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
 use sql::catalog::Dialect;
-use sql::internal::Ddl;
+use sql::{Ddl};
 use std::sync::Arc;
-use tables::internal::DEFAULT_LEADER;
+use tables::catalog::{DEFAULT_LEADER};
 use tonic::{Code, Status};
 use truetime::Timestamp;
 

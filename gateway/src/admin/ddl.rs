@@ -23,10 +23,10 @@ use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::d
 use parking_lot::Mutex;
 use prost::Message;
 use sql::catalog::Dialect;
-use sql::internal::{Ddl, finish_batch, run_batch_once};
+use sql::{Ddl, finish_batch, run_batch_once};
 use std::sync::Arc;
 use std::time::Duration;
-use tables::internal::RESULT_KEPT;
+use tables::batch::RESULT_KEPT;
 use tonic::{Code, Request, Response, Status};
 use truetime::Timestamp;
 use txn::client::TimestampBound;

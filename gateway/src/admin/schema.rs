@@ -2,7 +2,7 @@
 
 use crate::registry::TIME_ZONE;
 use sql::catalog::{Catalog, Dialect, Statements};
-use tables::internal::{DEFAULT_SEQUENCE_KIND, options_text};
+use tables::catalog::{DEFAULT_SEQUENCE_KIND, options_text};
 
 /// Returns the statements that recreate a schema in another database through the API. `retention` is
 /// the period, unless the database has the default one.
@@ -40,7 +40,7 @@ pub(super) fn statements(
     let is_portable = catalog.dialect == Dialect::Postgres && catalog.is_strict();
     let schema = Statements::as_google_prints(catalog)
         .into_iter()
-        .map(|text| if is_portable { sql::internal::portable(&text) } else { text });
+        .map(|text| if is_portable { sql::portable(&text) } else { text });
     own.chain(options).map(set).chain(schema).chain(late).collect()
 }
 

@@ -9,8 +9,8 @@ use googleapis_tonic_google_rpc::google::rpc;
 use prost::Message;
 use prost_types::{Any, Duration};
 use sql::{Code as Cause, Error, ErrorKind};
-pub(crate) use tables::internal::Request;
-use tables::internal::Subject;
+pub(crate) use tables::Request;
+use tables::Subject;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -281,7 +281,7 @@ mod tests {
         let twice = imitation.with_table("t").with_subject(key).with_hint("use another key");
         let text = r#"Table t: Row {String("x"), Int64(1)} already exists."#;
         assert_eq!(status(&twice, Request::Rows).message(), text);
-        let many = sql::internal::strict::check_mutations(80_001).expect_err("too many");
+        let many = sql::strict::check_mutations(80_001).expect_err("too many");
         let many = message(&status(&many, Request::Rows));
         assert!(many.message.starts_with("The transaction contains too many mutations."));
         assert_eq!(many.details[0].type_url, "type.googleapis.com/google.rpc.Help");

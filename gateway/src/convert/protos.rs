@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::Type;
 use sql::catalog::{Catalog, Object};
-use sql::internal::{Ddl, Parsed};
+use sql::{Ddl, Parsed};
 use std::collections::BTreeMap;
 
 use tonic::Status;

@@ -15,8 +15,8 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selecto
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     ExecuteSqlRequest, PartialResultSet, ResultSetMetadata, StructType,
 };
+use sql::Parsed;
 use sql::catalog::Dialect;
-use sql::internal::Parsed;
 use sql::{Code, Params, Value, Watch};
 use std::ops::RangeInclusive;
 use std::time::Duration;

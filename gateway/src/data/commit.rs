@@ -293,11 +293,7 @@ fn apply<'a>(
             };
         }
         let check = |count| {
-            if transaction.is_strict() {
-                sql::internal::strict::check_mutations(count)
-            } else {
-                Ok(())
-            }
+            if transaction.is_strict() { sql::strict::check_mutations(count) } else { Ok(()) }
         };
         check(count)?;
         batch.flush().await?;

@@ -13,7 +13,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind as ValueKind;
 use prost_types::{Struct, Value};
-use sql::internal::{CONTINUATION, Parsed};
+use sql::{CONTINUATION, Parsed};
 use sql::{Params, ProfileStep, ReadOnlyTransaction};
 use std::time::{Duration, Instant};
 use tonic::Status;

@@ -22,8 +22,8 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost::Message;
 use prost_types::Struct;
-use sql::internal::{Parsed, Share, example_value, leave_connection};
 use sql::{Command, Error, Field, Params, Row, StatementKind};
+use sql::{Parsed, Share, example_value, leave_connection};
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

@@ -8,8 +8,8 @@ use serde_json::{Value as Json, json};
 use sql::catalog::Dialect;
 use sql::{Element, Field};
 use std::collections::BTreeMap;
-use tables::internal::{ChangeRecord, ChangedColumn};
 use tables::postgres::{BaseType, Declared, STREAM_FUNCTION};
+use tables::{ChangeRecord, ChangedColumn};
 use truetime::Timestamp;
 
 /// The type of a row.

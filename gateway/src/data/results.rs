@@ -31,7 +31,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
 use siphasher::sip::SipHasher13;
-use sql::internal::Share;
+use sql::Share;
 use sql::{Field, Row};
 use std::collections::VecDeque;
 use std::future::Future;

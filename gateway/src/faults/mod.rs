@@ -95,7 +95,6 @@ impl Faults {
 
     /// Adds a rule that aborts about one commit in twenty, like `--enable_fault_injection` of
     /// Google's emulator. The same requests get the same aborts.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_random_aborts(mut self) -> Faults {
         let counter = Counter::new(Which::Random(0.05, SeededRng::seed_from_u64(0))).into();

@@ -5,7 +5,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::RequestOptions;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::request_options::Priority;
 use prost_types::value::Kind;
 use sql::Transaction;
-use sql::internal::{Parsed, SecureContext};
+use sql::{Parsed, SecureContext};
 use std::sync::Arc;
 use tonic::Status;
 

@@ -27,7 +27,7 @@ use futures::future::join;
 use later::Later;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
-use sql::internal::Parsed;
+use sql::Parsed;
 use sql::{Database, Error, ErrorKind, Params, Transaction};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

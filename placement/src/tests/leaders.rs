@@ -109,8 +109,9 @@ fn a_default_leader_yields_to_a_placement_and_to_a_newer_one() {
     s.options.insert("own".into(), options(&all, Some("a")));
     s.groups.get_mut(&GroupId(2)).unwrap().options = Some("own".into());
     let zones = [("p", "moon"), ("q", "c"), ("p", "b")].map(|(of, zone)| (keys(of), zone.into()));
+    s.leader_zones = zones.into();
     for _ in 0..3 {
-        let steps = plan_with(&s, Wishes { leader_zones: &zones, root_voters: 0 });
+        let steps = plan(&s);
         apply(&mut s, &steps);
     }
     let leaders = [1, 2, 3].map(|group| s.groups[&GroupId(group)].leader.unwrap().0);

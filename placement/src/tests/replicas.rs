@@ -225,7 +225,8 @@ fn the_root_group_follows_the_widest_placement_and_keeps_its_voters() {
     let mut s =
         situation(&["a", "b", "c", "a", "d", "e"], &[group(&[1, 2, 3], 2), group(&[4, 2, 3], 3)]);
     for (root_voters, voters) in [(5, &[1, 2, 3, 5, 6][..]), (1, &[1, 2, 3])] {
-        let steps = plan_with(&s, Wishes { root_voters, ..Wishes::default() });
+        s.root_voters = root_voters;
+        let steps = plan(&s);
         assert!(
             changes(&steps)[&0].voters.iter().map(|node| node.0).eq(voters.iter().copied()),
             "{steps:?}"

@@ -65,7 +65,6 @@ impl Caller {
     }
 
     /// Records that the caller has authenticated, so that its connection stays open (Y18).
-    #[doc(hidden)]
     pub fn set_known(&self) {
         self.is_known.store(true, Ordering::Relaxed);
     }
@@ -95,7 +94,6 @@ impl Caller {
     }
 
     /// The caller's address, and the name in its certificate.
-    #[doc(hidden)]
     pub fn peer(&self) -> &Peer {
         &self.peer
     }

@@ -114,7 +114,6 @@ pub trait Experiment: Sync {
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError>;
 
     /// Like [`run`](Self::run), with key figures and pictures.
-    #[doc(hidden)]
     fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         self.run(setup, progress).map(Study::from)
     }

@@ -1,6 +1,6 @@
 //! Experiment parameters, and their values for a run.
 
-use truetime::internal::{parse_nanoseconds, unit_nanoseconds};
+use truetime::{parse_nanoseconds, unit_nanoseconds};
 
 /// An experiment parameter. These invariants are asserted when a [`Setup`] is created:
 ///

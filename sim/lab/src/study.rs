@@ -6,7 +6,6 @@ use serde::Serialize;
 use std::ops::{Deref, DerefMut};
 
 /// A note for reports in which a time daemon measures ε.
-#[doc(hidden)]
 pub const GROWTH_OF_EPSILON: &str = "Between polls, ε grows by the applied drift, or by the \
     fastest rate that the daemon's measurements still allow if that is more. It knows the rate only \
     to a round trip divided by the time it has measured. So ε grows faster with distant masters, \
@@ -18,12 +17,13 @@ const WIDE: f64 = 30.0;
 const SURPRISES_TOLD: usize = 2;
 
 /// A report, its key figures and its pictures.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Study {
+    /// The text, the charts and the tables.
     pub report: Report,
     /// The numbers of the headline, and those that a sweep compares.
     pub figures: Vec<Figure>,
+    /// Pictures of single runs.
     pub exhibits: Vec<Exhibit>,
     /// Consistency, availability and cost. An experiment has none.
     pub verdicts: Vec<Verdict>,
@@ -39,10 +39,12 @@ pub struct Study {
     pub unfolded: usize,
 }
 
-#[doc(hidden)]
+/// The kind of an axis.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scale {
+    /// Equal distances are equal differences.
     Linear,
+    /// Equal distances are equal ratios.
     Logarithmic,
     /// The names of x = 1, 2 and so on.
     Named(Vec<String>),
@@ -58,25 +60,32 @@ impl Scale {
 }
 
 /// What clients have got, whatever was expected.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize)]
 pub struct Verdict {
+    /// Consistency, availability or cost.
     pub topic: &'static str,
+    /// How well it went.
     pub grade: Grade,
+    /// The verdict in words.
     pub text: String,
 }
 
-#[doc(hidden)]
+/// How well something went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Grade {
+    /// It is neither good nor bad.
     Neutral,
+    /// It went well.
     Good,
+    /// It deserves a look.
     Doubtful,
+    /// It went wrong.
     Bad,
 }
 
 impl Grade {
+    /// The character that stands before a verdict.
     pub fn sign(self) -> char {
         match self {
             Grade::Neutral => '·',
@@ -88,11 +97,13 @@ impl Grade {
 }
 
 /// A measured number.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Figure {
+    /// What was measured.
     pub name: String,
+    /// The unit of the value.
     pub unit: &'static str,
+    /// The result.
     pub value: f64,
 }
 

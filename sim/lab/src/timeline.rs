@@ -6,7 +6,7 @@ use crate::run::ClockCourse;
 use history::{Cell, Operation};
 use proto::{Key, TxnId};
 use serde::Serialize;
-use sim::internal::{Activity, Hop, Party, Phase, Recording};
+use sim::{Activity, Hop, Party, Phase, Recording};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use truetime::Verdict;

@@ -5,7 +5,7 @@ use crate::chores::Chore;
 use crate::drills::Request;
 use crate::judge::records::{Mode, Window};
 use crate::plan::{Front, Plan, Script, Task, Work};
-use sim::internal::Mishap;
+use sim::Mishap;
 use sim::tally::Fault;
 use sim::world::World;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ impl Pairs {
         // Only the scenario `placement` loses nodes for good.
         let usual =
             Fault::ALL.iter().filter(|(fault, _)| *fault != Fault::Gone).map(|(_, name)| *name);
-        let faults = usual.chain(sim::internal::Strikes::default().named().map(|(name, _)| name));
+        let faults = usual.chain(sim::Strikes::default().named().map(|(name, _)| name));
         let faults = Vec::from_iter(faults.chain(DISTURBING));
         let all = FEATURES.iter().flat_map(|feature| faults.iter().map(|fault| (*feature, *fault)));
         let possible = all.filter(|pair| is_possible(*pair));

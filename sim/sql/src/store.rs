@@ -1,6 +1,6 @@
 //! A store for backups in memory, which can fail.
 
-use backup::internal::Store;
+use backup::Store;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;

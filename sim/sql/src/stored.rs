@@ -1,8 +1,8 @@
 //! How a stored plan writes the simulator's types. Some of them are released, and so get no new traits.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sim::internal::{Death, Mishap};
 use sim::options::Lasting;
+use sim::{Death, Mishap};
 use txn::sizes::Sizes;
 
 #[derive(Serialize, Deserialize)]

@@ -9,7 +9,7 @@ mod seeds;
 use meridian_sim_sql::{CONTROLS, Drill, Plan, SEEDS, run};
 use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
-use sim::internal::shrink;
+use sim::shrink;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 

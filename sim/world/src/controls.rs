@@ -16,14 +16,12 @@ const TURN_NS_MAX: u64 = 1_000_000_000;
 
 impl World {
     /// Tells a running node the length of leases that the universe asks for (L9).
-    #[doc(hidden)]
     pub fn set_lease(&mut self, node: NodeId, lease_ms: u64) {
         self.node(node).server.iter_mut().for_each(|server| server.set_lease(lease_ms));
     }
 
     /// Handles the clients' requests and then the next event. Use this method if the clients are
     /// polled by an external executor.
-    #[doc(hidden)]
     pub fn turn(&mut self) -> Result<(), Violation> {
         self.turn_within(TURN_NS_MAX)
     }
@@ -35,7 +33,6 @@ impl World {
     }
 
     /// Starts to record messages and clock readings.
-    #[doc(hidden)]
     pub fn start_recording(&mut self) {
         let mut recording = Recording::default();
         // Reading a clock could change the run. Each server's next step corrects its leases.
@@ -48,20 +45,17 @@ impl World {
     }
 
     /// The transactions that wait for a lock.
-    #[doc(hidden)]
     pub fn blocked(&self) -> impl Iterator<Item = proto::TxnId> {
         let groups = self.servers().flat_map(|(_, server)| server.groups());
         groups.flat_map(|(_, group)| group.manager().blocked())
     }
 
     /// Ends the recording, and returns it.
-    #[doc(hidden)]
     pub fn take_recording(&mut self) -> Recording {
         self.calls.lock().recording.take().unwrap_or_default()
     }
 
     /// Stops hashing the trace and comparing tablets. A measurement needs neither.
-    #[doc(hidden)]
     pub fn measure_only(&mut self) {
         self.hashes_trace = false;
         self.contents_every = u64::MAX;

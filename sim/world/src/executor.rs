@@ -70,7 +70,6 @@ pub struct ClientPort {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) calls: Arc<Mutex<Calls>>,
     /// The number that the world has given to the client.
-    #[doc(hidden)]
     pub number: u32,
     nodes: Vec<NodeId>,
     clock: TrueTime,

@@ -67,7 +67,6 @@ pub mod executor;
 pub mod faults;
 #[cfg(test)]
 mod horizon_tests;
-#[doc(hidden)]
 pub mod keepers;
 #[cfg(test)]
 mod leader_tests;
@@ -89,7 +88,6 @@ pub mod scenario;
 pub mod schema;
 mod shrink;
 mod shutdowns;
-#[doc(hidden)]
 pub mod sickness;
 mod sizes;
 pub mod stage;
@@ -98,7 +96,6 @@ mod step_checks;
 mod subjects;
 mod surroundings;
 pub mod tally;
-#[doc(hidden)]
 pub mod terms;
 #[cfg(not(target_family = "wasm"))]
 pub mod timekeeping;
@@ -108,17 +105,23 @@ pub mod verdicts;
 pub mod workloads;
 pub mod world;
 
-/// What other crates of the workspace need. It is not part of the API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::disks::RESERVE_BYTES;
-    pub use crate::mishaps::{Mishap, Strikes};
-    pub use crate::phases::{Activity, Phase};
-    pub use crate::probe::{After, Probe};
-    pub use crate::program::notebook::Notebook;
-    pub use crate::recording::{Hop, Recording, Sample};
-    pub use crate::shrink::{Case, edited, shorter, shrink};
-    pub use crate::surroundings::{Party, Replicas, Surroundings};
-    pub use crate::trace::only_transaction;
-    pub use crate::workloads::mortal::Death;
-}
+pub use disks::RESERVE_BYTES;
+pub use mishaps::Mishap;
+pub use mishaps::Strikes;
+pub use phases::Activity;
+pub use phases::Phase;
+pub use probe::After;
+pub use probe::Probe;
+pub use program::notebook::Notebook;
+pub use recording::Hop;
+pub use recording::Recording;
+pub use recording::Sample;
+pub use shrink::Case;
+pub use shrink::edited;
+pub use shrink::shorter;
+pub use shrink::shrink;
+pub use surroundings::Party;
+pub use surroundings::Replicas;
+pub use surroundings::Surroundings;
+pub use trace::only_transaction;
+pub use workloads::mortal::Death;

@@ -18,16 +18,22 @@ use std::time::Duration;
 /// How long the planner works, besides some round trips.
 const PLACEMENT_US: u64 = 2_000_000;
 
-/// A kind of fault. [`faults`](crate::faults) describes the first seven.
+/// A kind of fault. [`faults`](crate::faults) has the details of the first seven.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Mishap {
+    /// A process crashes.
     Crash,
+    /// Links are cut.
     Cut,
+    /// A process stands still.
     Pause,
+    /// A disk is slow.
     SlowDisk,
+    /// A clock jumps within its bound.
     ClockStep,
+    /// A clock loses its bound.
     ClockLoss,
+    /// A process shuts down gracefully.
     Closing,
     /// One server learns another length of leases (L8).
     Lease,
@@ -50,7 +56,6 @@ pub enum Mishap {
 /// Counts the faults that the released [`Fault`](crate::tally::Fault) lacks. One that lasts counts
 /// each 100 ms.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Strikes {
     pub(crate) full_disks: u64,
     pub(crate) busy_disks: u64,
@@ -79,7 +84,6 @@ impl Strikes {
     }
 }
 
-#[doc(hidden)]
 impl World {
     /// The options of a running world. Changes of its delays and faults take effect.
     pub fn options_mut(&mut self) -> &mut Options {

@@ -10,14 +10,15 @@ use truetime::Interval;
 const SILENCE_NS: u64 = 1_000_000_000;
 
 /// What a replica does.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Activity {
     /// It has a lease, by its own clock. A lease outlasts a crash.
     Lease,
+    /// It leads its group.
     Leading,
     /// It asks for votes.
     Election,
+    /// An attempt waits for a lock there.
     LockWait(TxnId),
     /// As a participant, it has prepared and awaits the outcome.
     Prepared(TxnId),
@@ -25,16 +26,20 @@ pub enum Activity {
     Preparing(TxnId),
     /// As the coordinator, it replicates the commit record.
     Committing(TxnId),
+    /// As the coordinator, it waits until the commit timestamp has passed.
     CommitWait(TxnId),
 }
 
 /// An activity with its place and its absolute time. It ends at `u64::MAX` if it still goes on.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Phase {
+    /// The node of the replica.
     pub node: NodeId,
+    /// Its group.
     pub group: GroupId,
+    /// What it does.
     pub activity: Activity,
+    /// The start and the end, in nanoseconds.
     pub during: Range<u64>,
 }
 

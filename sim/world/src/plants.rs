@@ -50,7 +50,6 @@ proto::faults! {
 }
 
 /// The faults of this crate, and of the crates that it simulates.
-#[doc(hidden)]
 pub fn simulated() -> impl Iterator<Item = Fault> {
     let kernel =
         [proto::plants::ALL, paxos::plants::ALL, txn::plants::ALL, spanserver::plants::ALL];
@@ -58,7 +57,6 @@ pub fn simulated() -> impl Iterator<Item = Fault> {
 }
 
 /// The simulated faults that a suite must detect.
-#[doc(hidden)]
 pub fn of(suite: Suite) -> impl Iterator<Item = Fault> {
     simulated().filter(move |fault| fault.suite() == suite)
 }
@@ -67,7 +65,6 @@ pub fn of(suite: Suite) -> impl Iterator<Item = Fault> {
 pub const SEEDS: u64 = 200;
 
 /// A planted fault and the checker that must detect it.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Detector {
     /// The planted fault.
@@ -98,7 +95,6 @@ const fn alone(detector: Detector) -> Detector {
 }
 
 /// The detectors of the faults of [`Suite::Kernel`].
-#[doc(hidden)]
 pub const DETECTORS: &[Detector] = &[
     alone(detector(txn::plants::APPEND_UNLOCKED, Scenario::Events, "events")),
     detector(txn::plants::ABSENT_UNREAD, Scenario::Schema, "index_equals_table"),

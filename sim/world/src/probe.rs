@@ -24,7 +24,6 @@ const LAST_KEY: &[u8] = &[0xff; 12];
 
 /// What has happened just before a probe begins.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub enum After {
     /// A minority of a quiet cluster has failed.
     OneFault,
@@ -45,7 +44,6 @@ pub(crate) type Verdict = oneshot::Receiver<Result<(), Violation>>;
 
 impl World {
     /// Connects a probe. A straggler is a fault, so the network has none from now on.
-    #[doc(hidden)]
     pub fn probe(&mut self) -> Probe {
         self.options.straggler = 0.0;
         let port = self.client_port();

@@ -21,24 +21,28 @@ const ROUNDING_NS: u64 = 2_000;
 const PHASE_NS_MIN: u64 = 10_000;
 
 /// A message.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hop {
+    /// The sender.
     pub from: Party,
+    /// The receiver.
     pub to: Party,
     /// From when it left until it arrived. Empty if it was lost.
     pub during: Range<u64>,
     /// Its kind, in one or two words.
     pub label: &'static str,
+    /// The attempt that it belongs to.
     pub txn: Option<TxnId>,
 }
 
 /// A clock's interval at one instant, relative to absolute time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Sample {
+    /// The absolute time of the reading.
     pub at_ns: u64,
+    /// The lower end of the interval.
     pub earliest_ns: i64,
+    /// The upper end.
     pub latest_ns: i64,
 }
 

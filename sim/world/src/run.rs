@@ -115,7 +115,6 @@ pub fn many(
 }
 
 /// Like [`many`], for a scenario of another crate. `run` runs one seed.
-#[doc(hidden)]
 pub fn many_of(
     run: &(dyn Fn(u64) -> Result<Report, Violation> + Sync),
     seeds: Range<u64>,

@@ -208,7 +208,6 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
 ///
 /// # Errors
 /// The first violation.
-#[doc(hidden)]
 pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Violation> {
     let scenario = options.scenario;
     if trace {

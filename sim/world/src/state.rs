@@ -67,7 +67,6 @@ impl World {
     /// Whether all members of each group have the same chosen configuration, with no change in
     /// progress. Also requires every process to be running, except on nodes that are permanently
     /// down.
-    #[doc(hidden)]
     pub fn all_agree_on_members(&self) -> bool {
         let running = self.servers().count() + self.faults.buried.len() == self.node_ids().len();
         running
@@ -183,7 +182,6 @@ impl World {
     }
 
     /// The timestamp and writes of each committed transaction.
-    #[doc(hidden)]
     pub fn commits(&self) -> BTreeMap<TxnId, (Timestamp, Vec<Write>)> {
         let mut commits = BTreeMap::new();
         let mut prepared = Vec::new();

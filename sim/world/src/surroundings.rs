@@ -26,7 +26,6 @@ pub type Replicas = BTreeMap<GroupId, Vec<NodeId>>;
 pub type OpenClock = Box<dyn Fn() -> TrueTime + Send + Sync>;
 
 /// The sender or receiver of a message.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Party {
     /// A client. Clients are numbered from 0, in the order in which they connect.
@@ -60,7 +59,6 @@ pub trait Surroundings: Send + Sync {
     fn doubt(&self, node: NodeId, doubt: Option<&(truetime::Status, String)>);
 }
 
-#[doc(hidden)]
 impl World {
     /// Sends all further messages through `surroundings`.
     pub fn surround(&mut self, surroundings: std::sync::Arc<dyn Surroundings>) {

@@ -144,10 +144,9 @@ impl World {
     }
 
     /// Whether a node's time daemon has withdrawn the bound because the clock drifts too fast.
-    #[doc(hidden)]
     pub fn is_evicted_for_drift(&self, node: NodeId) -> bool {
         let node_time = self.nodes[&node].node_time.as_ref();
-        node_time.is_some_and(|time| truetime::internal::is_evicted_for_drift(&time.daemon))
+        node_time.is_some_and(|time| time.daemon.is_evicted_for_drift())
     }
 
     /// The masters as a node's time daemon sees them.

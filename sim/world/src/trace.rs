@@ -17,7 +17,6 @@ thread_local! {
 
 /// Calls `run`. The worlds that it creates print only the lines of `txn` in their trace: its
 /// requests, answers, log entries and two-phase commit. Also returns whether there was such a line.
-#[doc(hidden)]
 pub fn only_transaction<T>(txn: TxnId, run: impl FnOnce() -> T) -> (T, bool) {
     ONLY.set(Some((txn, false)));
     let result = run();

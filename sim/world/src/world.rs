@@ -72,7 +72,6 @@ pub struct World {
     pub(crate) network: Network,
     pub(crate) surroundings: Option<Arc<dyn Surroundings>>,
     /// Whether each client is in the region of one server.
-    #[doc(hidden)]
     pub has_near_clients: bool,
     pub(crate) disk: SeededRng,
     pub(crate) faults: Faults,
@@ -94,7 +93,7 @@ pub struct World {
     callers: Vec<Caller>,
     pub(crate) disturbances: Disturbances,
     pub(crate) disks: crate::disks::Disks,
-    #[doc(hidden)]
+    /// How often each fault on demand has struck.
     pub strikes: crate::mishaps::Strikes,
     /// The ailments of servers. Nodes exchange probes only in a world that has this.
     pub(crate) sickness: Option<Box<Sickness>>,
@@ -111,7 +110,6 @@ pub struct World {
     /// tablet can then be ahead of its applied slot, so tablets are compared only at the end.
     pub(crate) loads: bool,
     /// Whether events are described and hashed, which takes much of the time of a run.
-    #[doc(hidden)]
     pub hashes_trace: bool,
     pub(crate) sizes: Sizes,
     /// A node that clients reach only through a relay.
@@ -168,7 +166,6 @@ impl World {
     }
 
     /// Like [`new`](World::new), but only the given nodes have a replica of a group in `replicas`.
-    #[doc(hidden)]
     pub fn with_replicas(seed: u64, options: Options, replicas: Replicas) -> World {
         let absolute_ns = Arc::new(AtomicU64::new(options.start_ns));
         let mut settings = Settings {
@@ -281,7 +278,6 @@ impl World {
     }
 
     /// Connects a client that reads `clock`, unless the world has cluster time.
-    #[doc(hidden)]
     pub fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
         let clock = self.cluster_clock(Party::Client(self.clients)).unwrap_or(clock);
         self.port_with(nodes, clock)
@@ -831,7 +827,6 @@ impl World {
     }
 
     /// Records a message from or to a client. Returns the delay of each copy.
-    #[doc(hidden)]
     pub fn hop(
         &mut self,
         from: Party,

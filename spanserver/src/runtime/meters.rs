@@ -10,7 +10,6 @@ use txn::server::tally::Tally;
 
 /// A node's measurements since it started.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Meters {
     /// From the arrival of a successful commit request to its reply.
     pub commits: Histogram,

@@ -35,11 +35,9 @@ mod threads;
 mod verification;
 mod version_writer;
 
-#[doc(hidden)]
 pub use crate::storage::reads::execute_scan;
 pub use crate::storage::reads::{PAGE_BYTES_MAX, execute};
 pub use in_process::{InProcess, TokioClock};
-#[doc(hidden)]
 pub use meters::Meters;
 pub use node::{Node, NodeConfig, NodeStats};
 
@@ -62,7 +60,6 @@ pub const GROUPS_MAX: usize = 100_000;
 pub const EXIT_DISK: i32 = 74;
 
 /// The number of reader threads with which the parts of a scan use all cores (Q8).
-#[doc(hidden)]
 pub fn readers_for_all_cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from).max(2)
 }
@@ -74,7 +71,6 @@ pub trait Outbound: Send + Sync {
     fn send(&self, to: NodeId, message: Message);
 
     /// Like [`send`](Self::send), with the sender's pace. Without that, leases keep their length.
-    #[doc(hidden)]
     fn post(&self, to: NodeId, envelope: Envelope) {
         self.send(to, envelope.message);
     }
@@ -112,7 +108,6 @@ impl Drop for EndOnPanic {
 
 /// Terminates the process after a disk error, because a process that cannot write must not reply
 /// (P1). Does not retry or clean up; the next start recovers from disk.
-#[doc(hidden)]
 pub fn fatal(description: &str, error: &StorageError) -> ! {
     let hint = match error {
         StorageError::Corruption(_) => {
@@ -127,7 +122,6 @@ pub fn fatal(description: &str, error: &StorageError) -> ! {
 }
 
 /// Writes to standard error, but waits at most two seconds for its reader (Y15).
-#[doc(hidden)]
 pub fn say_last(words: String) {
     let (done, written) = crossbeam::channel::bounded(1);
     // The log may be on a failed disk, where `eprintln!` would panic.

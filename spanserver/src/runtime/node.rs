@@ -292,7 +292,6 @@ impl Node {
     }
 
     /// Lets other transactions take the locks of a client that has lost its connection (X25).
-    #[doc(hidden)]
     pub fn client_left(&self, client: u64) {
         self.shared.tell(|| ShardEvent::ClientLeft(client));
     }
@@ -314,25 +313,21 @@ impl Node {
     }
 
     /// Like [`deliver`](Self::deliver), with the sender's pace.
-    #[doc(hidden)]
     pub fn receive(&self, from: NodeId, envelope: Envelope) {
         self.shared.deliver(from, envelope);
     }
 
     /// Sets the length of leases that the universe asks for (L9).
-    #[doc(hidden)]
     pub fn set_lease(&self, lease_ms: u64) {
         self.change(|configuration| configuration.lease_ms = Some(lease_ms));
     }
 
     /// See [`Server::set_cluster_time`].
-    #[doc(hidden)]
     pub fn set_cluster_time(&self, is_used: bool) {
         self.change(|configuration| configuration.has_cluster_time = is_used);
     }
 
     /// Sets the nodes whose disks are below their reserve (Y19).
-    #[doc(hidden)]
     pub fn set_full(&self, full: Full) {
         if self.shared.configuration.lock().full != full {
             self.change(|configuration| configuration.full = full);
@@ -340,7 +335,6 @@ impl Node {
     }
 
     /// Takes the free bytes of the disk and its reserve, and judges them with what the node owes (Z22).
-    #[doc(hidden)]
     pub fn note_space(&self, free: u64, reserve: u64) -> Space {
         let owed = self.shared.stations.iter().map(|of| of.owed_bytes.load(Ordering::Relaxed));
         let space = Space::of(free, owed.fold(0, u64::saturating_add), reserve);
@@ -350,13 +344,11 @@ impl Node {
     }
 
     /// The last result of [`note_space`](Self::note_space).
-    #[doc(hidden)]
     pub fn space(&self) -> Space {
         *self.shared.space.lock()
     }
 
     /// The groups that this node leads, and whose writes wait for a second tablet (P17).
-    #[doc(hidden)]
     pub fn full_logs(&self) -> BTreeSet<GroupId> {
         self.shared.full_logs.lock().clone()
     }
@@ -367,31 +359,26 @@ impl Node {
     }
 
     /// The storage, unless it is closed. Drop it soon: a repair waits for that.
-    #[doc(hidden)]
     pub fn engine(&self) -> Option<Arc<dyn Engine>> {
         self.shared.engine.lock().clone()
     }
 
     /// Begins to verify all files, faster than the weekly pass does (Y6).
-    #[doc(hidden)]
     pub fn verify(&self) {
         self.shared.verification.lock().begin_fast_pass();
     }
 
     /// Whether a verification is under way, and how long ago the last one ended.
-    #[doc(hidden)]
     pub fn verification(&self) -> (bool, Option<Duration>) {
         self.shared.verification.lock().state()
     }
 
     /// How long ago this process last repaired a damaged file.
-    #[doc(hidden)]
     pub fn since_repair(&self) -> Option<Duration> {
         self.shared.repaired.lock().map(|at| at.elapsed())
     }
 
     /// Sends a client's call. The receiver gets the reply, or an error if the node stops.
-    #[doc(hidden)]
     pub fn serve(&self, call: Call) -> oneshot::Receiver<Result<Reply, Error>> {
         let (responder, answer) = oneshot::channel();
         self.shared.request(call, responder);
@@ -399,7 +386,6 @@ impl Node {
     }
 
     /// Answers a read within the call, unless that needs a wait or fails (R15).
-    #[doc(hidden)]
     pub fn try_read(&self, read: DirectRead<'_>) -> Option<Found> {
         // A task that only reads must yield too. The call that replaces this read does so.
         tokio::task::coop::consume_budget().now_or_never()?;
@@ -425,7 +411,6 @@ impl Node {
     }
 
     /// See [`Engine::key_behind`]. Blocks while it reads.
-    #[doc(hidden)]
     pub fn key_behind(
         &self,
         group: GroupId,
@@ -442,7 +427,6 @@ impl Node {
     ///
     /// # Errors
     /// The node is stopping or already compacting, or the compaction fails.
-    #[doc(hidden)]
     pub async fn compact(&self) -> Result<(u64, u64), Error> {
         let (reply, replied) = oneshot::channel();
         match self.shared.house.lock().as_ref() {
@@ -497,7 +481,6 @@ impl Node {
     }
 
     /// What the node has measured since it started.
-    #[doc(hidden)]
     pub async fn meters(&self) -> Meters {
         let shards = self.inspect(meters::of_groups).await;
         let mut meters = *self.shared.meters.lock();
@@ -526,7 +509,6 @@ impl Node {
 
     /// The number of requests, reads and results that have waited for the thread of a shard or of
     /// a reader (P16).
-    #[doc(hidden)]
     pub fn hand_offs(&self) -> u64 {
         self.shared.hand_offs.load(Ordering::Relaxed)
     }

@@ -13,7 +13,6 @@ use crate::group::Group;
 use truetime::Timestamp;
 
 /// The horizons of a set of groups that share a disk.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Horizons {
     /// The lowest horizon of the groups with history.
@@ -69,7 +68,6 @@ impl Server {
     }
 
     /// The horizons of the groups that hold keys and have a known leader.
-    #[doc(hidden)]
     pub fn horizons(&self) -> Horizons {
         let counts = |group: &&Group| {
             let replica = group.replica();

@@ -20,7 +20,6 @@ use proto::{GroupId, Key};
 const STRIDES_PER_RUN: u64 = 16;
 
 /// One call to an engine. A crash may come between two steps.
-#[doc(hidden)]
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {

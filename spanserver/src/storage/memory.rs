@@ -94,7 +94,6 @@ impl Memory {
     }
 
     /// Creates an empty disk with a cache of so many bytes, whose spans have only a few rows (R14).
-    #[doc(hidden)]
     #[must_use]
     pub fn with_cache(bytes: usize) -> Memory {
         Memory { cache: Some(Cache::new(Sizes::tiny(bytes))), ..Memory::default() }
@@ -140,7 +139,6 @@ impl Memory {
     }
 
     /// Returns a copy of what would survive a power failure.
-    #[doc(hidden)]
     pub fn durable_copy(&self) -> Memory {
         let copy = Memory {
             disk: Mutex::new(self.disk.lock().clone()),

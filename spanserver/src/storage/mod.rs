@@ -42,15 +42,12 @@ mod load;
 mod memory;
 mod order;
 mod page;
-#[doc(hidden)]
 pub mod reads;
 #[cfg(not(target_family = "wasm"))]
 mod rocks;
 
-#[doc(hidden)]
 pub use cache::{CacheLimits, CacheStats};
 pub use cut::key_behind;
-#[doc(hidden)]
 pub use load::Step;
 pub use memory::Memory;
 #[cfg(not(target_family = "wasm"))]
@@ -188,7 +185,6 @@ impl WriteOp {
     }
 
     /// The size of the keys and values that the operation writes, in bytes.
-    #[doc(hidden)]
     pub fn payload_bytes(&self) -> u64 {
         let bytes = match self {
             WriteOp::PutLog { bytes, .. } => bytes.len(),
@@ -291,7 +287,6 @@ pub struct EngineStats {
 
 /// Damage that an engine has found (Y4).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Damage {
     /// The names of the damaged files.
     pub files: Vec<String>,
@@ -302,7 +297,6 @@ pub struct Damage {
 }
 
 /// See [`Engine::reopener`].
-#[doc(hidden)]
 pub type Reopener = Box<dyn FnOnce() -> Result<std::sync::Arc<dyn Engine>, StorageError>>;
 
 /// The storage of one spanserver, shared by its threads.
@@ -318,7 +312,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// Every error is fatal to the process (P1).
-    #[doc(hidden)]
     fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
         self.write(versions, Durability::Buffered)
     }
@@ -370,7 +363,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// Corruption.
-    #[doc(hidden)]
     fn get_at_once(
         &self,
         _group: GroupId,
@@ -385,7 +377,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// Corruption.
-    #[doc(hidden)]
     fn scan_at_once(
         &self,
         _group: GroupId,
@@ -397,23 +388,19 @@ pub trait Engine: Send + Sync {
     }
 
     /// Whether writes are slowed down until compactions catch up (Z2).
-    #[doc(hidden)]
     fn delays_writes(&self) -> bool {
         false
     }
 
     /// Sets the memory of the caches, and empties that of rows (R14).
-    #[doc(hidden)]
     fn limit_caches(&self, _limits: CacheLimits) {}
 
     /// The figures of the cache of rows.
-    #[doc(hidden)]
     fn cache_stats(&self) -> CacheStats {
         CacheStats::default()
     }
 
     /// Drops what reads at once keep between calls. That would keep old files on disk.
-    #[doc(hidden)]
     fn rest(&self) {}
 
     /// Returns a single-threaded reader for point lookups. Meridian's engines answer it with
@@ -445,7 +432,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors and corruption.
-    #[doc(hidden)]
     fn scan_backward(
         &self,
         group: GroupId,
@@ -470,7 +456,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors and corruption.
-    #[doc(hidden)]
     fn scan_ranges(
         &self,
         group: GroupId,
@@ -514,7 +499,6 @@ pub trait Engine: Send + Sync {
 
     /// Finds a key about `bytes` bytes into a range, as [`key_behind`] does with
     /// [`range_bytes`](Self::range_bytes).
-    #[doc(hidden)]
     fn key_behind(&self, group: GroupId, range: &KeyRange, bytes: u64, error: u64) -> Option<Key> {
         key_behind(range, bytes, error, |part| self.range_bytes(group, part))
     }
@@ -543,7 +527,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors.
-    #[doc(hidden)]
     fn note_syncs(&self) -> Result<(), StorageError> {
         Ok(())
     }
@@ -552,33 +535,28 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors.
-    #[doc(hidden)]
     fn mark_syncs(&self) -> Result<(), StorageError> {
         Ok(())
     }
 
     /// A number that grows with the synced writes, and that no crash lowers (Y2).
-    #[doc(hidden)]
     fn synced(&self) -> u64 {
         self.stats().syncs
     }
 
     /// Records the damage that an error of this engine reports (Y4). Returns whether a repair is
     /// possible. If the error came from a write, the engine must then be [reopened](Self::reopener).
-    #[doc(hidden)]
     fn note_damage(&self, _error: &StorageError) -> bool {
         false
     }
 
     /// The damage that was noted and is not repaired yet.
-    #[doc(hidden)]
     fn damage(&self) -> Damage {
         Damage::default()
     }
 
     /// Returns a function that opens the same storage again, once this engine is dropped. That
     /// removes the damaged files that no tablet needs (Y5).
-    #[doc(hidden)]
     fn reopener(&self) -> Option<Reopener> {
         None
     }
@@ -588,18 +566,15 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors and corruption.
-    #[doc(hidden)]
     fn verify(&self, _from: &[u8], _bytes: usize) -> Result<Option<Vec<u8>>, StorageError> {
         Ok(None)
     }
 
     /// Announces a call of [`history`](Self::history) for recent versions. The engine may then
     /// remember the written keys for later calls (Y11). No stored version is newer than `now`.
-    #[doc(hidden)]
     fn follow_writes(&self, _now: Timestamp) {}
 
     /// Adapts the background work to the free space, less `owed` bytes (Z22). Call it often.
-    #[doc(hidden)]
     fn mind_room(&self, _owed: u64) {}
 
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
@@ -619,7 +594,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors.
-    #[doc(hidden)]
     fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
         let _ = newest_write;
         Ok(())
@@ -630,7 +604,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors and corruption.
-    #[doc(hidden)]
     fn reclaim(&self) -> Result<bool, StorageError> {
         Ok(false)
     }
@@ -640,7 +613,6 @@ pub trait Engine: Send + Sync {
     ///
     /// # Errors
     /// I/O errors and corruption.
-    #[doc(hidden)]
     fn compact_from(&self, from: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         let _ = from;
         Ok(None)

@@ -81,7 +81,6 @@ pub fn execute_scan_at_once(
 }
 
 /// Runs a direct read, if it is short and its rows are in memory. A call reports any error (R15).
-#[doc(hidden)]
 pub fn execute_directly(
     engine: &dyn Engine,
     DirectRead { group, at, what }: DirectRead<'_>,

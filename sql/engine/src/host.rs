@@ -8,9 +8,9 @@ use scalar::{Datum, Request};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
+use tables::RangeRead;
 use tables::Result;
 use tables::catalog::{Table, TableIndex};
-use tables::internal::RangeRead;
 use tables::vectors::{Candidates, Search};
 use tables::{Error, ErrorKind};
 

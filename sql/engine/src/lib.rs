@@ -33,7 +33,6 @@ mod explain;
 mod file;
 mod host;
 pub mod plan;
-#[doc(hidden)]
 pub mod plants;
 mod run;
 mod sample;

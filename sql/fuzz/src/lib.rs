@@ -34,21 +34,17 @@ pub mod codings;
 pub mod edges;
 pub mod evaluate;
 pub mod examples;
-#[doc(hidden)]
 pub mod forms;
 pub mod functions;
 pub mod generate;
 mod leaked_internals;
 pub mod mutate;
 pub mod orders;
-#[doc(hidden)]
 pub mod plans;
-#[doc(hidden)]
 pub mod postgres;
 pub mod random;
 pub mod relations;
 pub mod routes;
-#[doc(hidden)]
 pub mod schemas;
 pub mod shrink;
 pub mod statement;

@@ -6,8 +6,8 @@
 use super::{ATTEMPTS_MAX, Summary, is_passing, leaked_internals};
 use parking_lot::Mutex;
 use sql::execute::{Command, Database, Session};
-use sql::internal::{PANIC, text_of_panic};
 use sql::query::Params;
+use sql::{PANIC, text_of_panic};
 use std::fmt;
 use std::mem::discriminant;
 use std::panic;
@@ -182,7 +182,7 @@ async fn once(session: &mut Session, sql: &str, params: &Params) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::internal::from_panic;
+    use sql::from_panic;
     use std::future::pending;
 
     async fn fault(answer: Answer, revived: Result<()>) -> Option<Fault> {

@@ -25,7 +25,6 @@
 
 pub mod bind;
 pub mod googlesql;
-#[doc(hidden)]
 pub mod plants;
 pub mod postgres;
 pub mod print;

@@ -53,7 +53,6 @@
 
 pub mod execute;
 pub mod functions;
-#[doc(hidden)]
 pub mod plants;
 pub mod postgres;
 pub mod query;
@@ -65,38 +64,53 @@ pub(crate) mod system;
 
 use language::googlesql::parse as parser;
 
-/// Items for the other crates of Meridian. They can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::execute::databases::protection::{REGISTRY, RESOURCES};
-    pub use crate::execute::databases::{finish_batch, run_batch_once};
-    pub use crate::execute::ddl::Ddl;
-    pub use crate::execute::operator::{RunningQuery, ServerService};
-    pub use crate::execute::prepared::example_value;
-    pub use crate::execute::users::UserService;
-    pub use crate::postgres::copy::file::CopyFile;
-    pub use crate::query::NO_PARAMS;
-    pub use crate::query::admission::Load;
-    pub use crate::query::failures::{PANIC, from_panic, text_of_panic};
-    pub use crate::query::lines::CONTINUATION;
-    pub use crate::query::memory::{Memory, Share};
-    pub use crate::query::parsed::{Parsed, check_time_zone};
-    pub use crate::query::place::{leave_connection, on_connection};
-    pub use crate::query::stored::refuse_pending;
-    pub use crate::sessions::{Doing, Interface, Presence, SessionEntry, SessionList};
-    pub use crate::system::statements::{Recent, Totals};
-    pub use engine::FileTable;
-    pub use language::bind::{Files, Place, QuoteJudge};
-    pub use language::googlesql::parse::user::holds_secret;
-    pub use language::googlesql::strict;
-    pub use language::postgres::texts::portable;
-    pub use scalar::declarations::all as declarations;
-    pub use scalar::functions::requests::SecureContext;
-    pub use tables::change::Change;
-    pub use tables::internal::{Broken, DEFAULT_LEADER, Dump};
-    pub use tables::postgres::default_name;
-    pub use tables::write::{EncodedRow, NewRows, RowEncoder};
-}
+pub use engine::FileTable;
+pub use execute::databases::finish_batch;
+pub use execute::databases::protection::REGISTRY;
+pub use execute::databases::protection::RESOURCES;
+pub use execute::databases::run_batch_once;
+pub use execute::ddl::Ddl;
+pub use execute::operator::RunningQuery;
+pub use execute::operator::ServerService;
+pub use execute::prepared::example_value;
+pub use execute::users::UserService;
+pub use language::bind::Files;
+pub use language::bind::Place;
+pub use language::bind::QuoteJudge;
+pub use language::googlesql::parse::user::holds_secret;
+pub use language::googlesql::strict;
+pub use language::postgres::texts::portable;
+pub use postgres::copy::file::CopyFile;
+pub use query::NO_PARAMS;
+pub use query::admission::Load;
+pub use query::failures::PANIC;
+pub use query::failures::from_panic;
+pub use query::failures::text_of_panic;
+pub use query::lines::CONTINUATION;
+pub use query::memory::Memory;
+pub use query::memory::Share;
+pub use query::parsed::Parsed;
+pub use query::parsed::check_time_zone;
+pub use query::place::leave_connection;
+pub use query::place::on_connection;
+pub use query::stored::refuse_pending;
+pub use scalar::declarations::all as declarations;
+pub use scalar::functions::requests::SecureContext;
+pub use sessions::Doing;
+pub use sessions::Interface;
+pub use sessions::Presence;
+pub use sessions::SessionEntry;
+pub use sessions::SessionList;
+pub use system::statements::Recent;
+pub use system::statements::Totals;
+pub use tables::catalog::Broken;
+pub use tables::catalog::DEFAULT_LEADER;
+pub use tables::catalog::Dump;
+pub use tables::change::Change;
+pub use tables::postgres::default_name;
+pub use tables::write::EncodedRow;
+pub use tables::write::NewRows;
+pub use tables::write::RowEncoder;
 
 pub use execute::watch::{Watch, WatchBuilder};
 pub use execute::{

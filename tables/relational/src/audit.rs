@@ -20,7 +20,6 @@ const WRONG_ROWS_MAX: usize = 100;
 
 /// The result of an [`audit`].
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Audit {
     /// The number of rows that were read.
     pub rows: u64,

@@ -50,7 +50,7 @@
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 mod audit;
-mod batch;
+pub mod batch;
 mod capture;
 pub mod catalog;
 pub mod change;
@@ -64,54 +64,31 @@ pub mod lease;
 #[cfg(test)]
 mod level_tests;
 pub mod migration;
-#[doc(hidden)]
 pub mod plants;
 pub mod read;
 mod salvaged;
-#[doc(hidden)]
 pub mod samples;
-mod search;
+pub mod search;
 pub mod sequence;
 mod spool;
 mod streams;
 mod value;
-#[doc(hidden)]
 pub mod vectors;
 pub mod verify;
 pub mod write;
 
-/// Items for the other crates of Meridian. They can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::audit::{Audit, audit};
-    pub use crate::batch::{RESULT_KEPT, Start, is_idle, run, run_once};
-    pub use crate::capture::{Author, ChangeRecord, ChangedColumn};
-    pub use crate::catalog::dump::{Broken, Dump};
-    pub use crate::catalog::graph::{ElementTable, End, Graph, Label, Property};
-    pub use crate::catalog::indexes::options_text;
-    pub use crate::catalog::meaning::{PLAIN_TYPES, is_unit_of_time, marked, meant};
-    pub use crate::catalog::meaning::{has_mark_8, with_mark_8, without_mark_8, zone_of_mark_8};
-    pub use crate::catalog::options::{DEFAULT_LEADER, DEFAULT_SEQUENCE_KIND};
-    pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
-    pub use crate::catalog::rules::NEXT_NUMBER;
-    pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
-    pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
-    pub use crate::catalog::stream::{function_of_stream, stream_of_function};
-    pub use crate::catalog::uses::Uses;
-    pub use crate::catalog::vectors::{METRICS, Method, Vectors};
-    pub use crate::catalog::{Function, Options, Parameter, Search, VectorIndex};
-    pub use crate::change::plan::Plan;
-    pub use crate::change::{Change, Clauses, Element, NewOptions, NewSearchIndex, Watched};
-    pub use crate::error::{GrpcCode, Request, Subject};
-    pub use crate::farm::fingerprint;
-    pub use crate::read::pages::marks;
-    pub use crate::salvaged::advance_catalog;
-    pub use crate::search::{
-        ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
-    };
-    pub use crate::streams::Reader;
-    pub use proto::ranges::RangeRead;
-}
+pub use audit::Audit;
+pub use audit::audit;
+pub use capture::Author;
+pub use capture::ChangeRecord;
+pub use capture::ChangedColumn;
+pub use error::GrpcCode;
+pub use error::Request;
+pub use error::Subject;
+pub use farm::fingerprint;
+pub use proto::ranges::RangeRead;
+pub use salvaged::advance_catalog;
+pub use streams::Reader;
 
 /// The types and the error codes of PostgreSQL's dialect.
 pub mod postgres {

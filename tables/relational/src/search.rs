@@ -15,7 +15,6 @@ pub const ANY: &str = "";
 
 /// The function that has made a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Tokenizer {
     /// `TOKEN`, `TOKENIZE_BOOL`, `TOKENIZE_NUMBER` or `TOKENIZE_JSON`. Comparisons read the source
     /// column, so the list has no words.
@@ -30,7 +29,6 @@ pub enum Tokenizer {
 
 /// How words are cut into n-grams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Grams {
     /// The fewest characters of an n-gram.
     pub least: u8,
@@ -42,7 +40,6 @@ pub struct Grams {
 
 /// A value of the type `TOKENLIST`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct TokenList {
     /// The function that has made it.
     pub tokenizer: Tokenizer,

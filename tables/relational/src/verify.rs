@@ -55,7 +55,6 @@ pub fn verify<'a>(
 ///
 /// # Errors
 /// A read or a write has failed.
-#[doc(hidden)]
 pub async fn rebuild(client: &Client, table: &Table, index: &TableIndex) -> Result<Verified> {
     let snapshot = client.snapshot(TimestampBound::Strong)?;
     let compared = compare(&snapshot, table, index, Some(client), &|_| ());

@@ -208,21 +208,18 @@ impl Daemon {
     }
 
     /// Lets a round without a majority take the interval that spans the masters' camps.
-    #[doc(hidden)]
     #[must_use]
     pub fn spanning(self, spans: bool) -> Daemon {
         Daemon { spans, ..self }
     }
 
     /// Changes the interval between rounds and the applied drift rate, from the next round on.
-    #[doc(hidden)]
     pub fn tune(&mut self, poll_ns: u64, drift_ppm: u32) {
         (self.config.poll_ns, self.config.drift_ppm) = (poll_ns.clamp(1, TIME_MAX_NS), drift_ppm);
         self.meter.measure_over(MEASURED_NS.max(GOOD_POLLS * self.config.poll_ns));
     }
 
     /// The last round that has ended.
-    #[doc(hidden)]
     pub fn vote(&self) -> Option<&Vote> {
         self.vote.as_ref()
     }
@@ -282,7 +279,8 @@ impl Daemon {
         }
     }
 
-    pub(crate) fn is_evicted_for_drift(&self) -> bool {
+    /// Whether the daemon has withdrawn the bound because the clock drifts too fast (T5).
+    pub fn is_evicted_for_drift(&self) -> bool {
         self.is_broken() && self.has_wrong_rate
     }
 

@@ -32,7 +32,6 @@ pub struct Answer {
 }
 
 /// How a round has ended. All its intervals refer to one local time.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Vote {
     /// The local time of its end.
@@ -41,6 +40,7 @@ pub struct Vote {
     pub answers: Vec<(Option<Synchronization>, Verdict)>,
     /// The interval that the daemon has believed.
     pub agreed: Option<Synchronization>,
+    /// Whether a majority of the masters has agreed.
     pub has_majority: bool,
 }
 

@@ -12,7 +12,6 @@ pub use simulated::{Absolute, Drift, Simulated, Skew};
 #[cfg(not(target_family = "wasm"))]
 mod clock_bound;
 #[cfg(not(target_family = "wasm"))]
-#[doc(hidden)]
 pub mod cluster;
 #[cfg(not(target_family = "wasm"))]
 mod follower;
@@ -58,7 +57,7 @@ pub use masters::{Masters, MastersConfig};
 #[cfg(not(target_family = "wasm"))]
 pub use nodes::{Asked, Nodes, NodesConfig};
 #[cfg(not(target_family = "wasm"))]
-pub use open::{OpenClockError, Opened, open, open_choice};
+pub use open::{OpenClockError, Opened, open};
 #[cfg(not(target_family = "wasm"))]
 pub use steered::{Oscillator, Steered};
 #[cfg(not(target_family = "wasm"))]

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::daemon::DaemonConfig;
 use crate::key::Key;
-use crate::spec::{Adjustment, ClockChoice, ClockSpec, SimulatedSpec};
+use crate::spec::{ClockChange, ClockSpec, SimulatedSpec};
 use crate::{Clock, TrueTime};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -40,13 +40,6 @@ pub struct OpenClockError {
 /// # Errors
 /// Fails if the provider cannot start, for example because the key file is missing.
 pub fn open(spec: &ClockSpec, host: HostTime) -> Result<Opened, OpenClockError> {
-    open_choice(&spec.clone().into(), host)
-}
-
-/// Like [`open`], with all settings of `--clock`.
-#[doc(hidden)]
-pub fn open_choice(choice: &ClockChoice, host: HostTime) -> Result<Opened, OpenClockError> {
-    let spec = &choice.spec;
     let lacks = |reason: &dyn fmt::Display| OpenClockError {
         provider: spec.provider(),
         reason: reason.to_string(),
@@ -72,7 +65,7 @@ pub fn open_choice(choice: &ClockChoice, host: HostTime) -> Result<Opened, OpenC
                 evict: masters.evict,
                 ..DaemonConfig::new(masters.addresses.clone(), seed)
             };
-            let masters = Masters::start_spanning(MastersConfig::new(daemon, key), choice.spans);
+            let masters = Masters::start_spanning(MastersConfig::new(daemon, key), masters.spans);
             Ok(Opened::real(masters.map_err(|error| lacks(&error))?))
         }
         ClockSpec::System => {
@@ -88,9 +81,9 @@ pub fn open_choice(choice: &ClockChoice, host: HostTime) -> Result<Opened, OpenC
     }
 }
 
-impl Adjustment {
+impl ClockChange {
     /// Changes a running clock.
-    pub fn apply(&self, clock: &Simulated) {
+    pub fn apply_to(&self, clock: &Simulated) {
         let before = clock.with_check(&SimulatedSpec::default());
         let after = SimulatedSpec {
             evict: self.evict.unwrap_or(before.evict),
@@ -101,7 +94,7 @@ impl Adjustment {
         if after != before {
             clock.set_check(&after);
         }
-        clock.set(|skew| self.change.apply(clock.absolute_ns(), skew));
+        clock.set(|skew| self.apply(clock.absolute_ns(), skew));
     }
 }
 
@@ -115,7 +108,6 @@ impl Opened {
 mod tests {
     use super::*;
     use crate::Status;
-    use crate::spec::ClockChange;
 
     fn opened(text: &str, host: HostTime) -> Opened {
         open(&text.parse().unwrap(), host).unwrap()
@@ -197,7 +189,7 @@ mod tests {
         });
         let text = format!("masters:{},{},poll=1,span=on", one.address(), other.address());
         assert!(text.parse::<ClockSpec>().unwrap_err().message.contains("`span`"));
-        let clock = open_choice(&text.parse().unwrap(), HostTime::new()).unwrap().clock;
+        let clock = open(&text.parse().unwrap(), HostTime::new()).unwrap().clock;
         while clock.read().is_err() {
             crate::providers::rest(std::time::Duration::from_millis(1));
         }

@@ -188,7 +188,6 @@ impl Simulated {
     }
 
     /// Returns `spec` with the settings `evict`, `applied` and `check` that the clock has now.
-    #[doc(hidden)]
     pub fn with_check(&self, spec: &SimulatedSpec) -> SimulatedSpec {
         let Check { guard, is_on } = &**self.check.load();
         let applied_ppm = guard.applied_ppm as u32;

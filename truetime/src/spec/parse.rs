@@ -1,10 +1,7 @@
 //! Parses clock specifications and reports the position of an error.
 
 use super::ClusterSpec;
-use super::{
-    Adjustment, ClockChange, ClockChoice, ClockChoices, ClockSpec, MastersSpec, SimulatedSpec,
-    SpecError,
-};
+use super::{ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError};
 use crate::cluster::PROVIDER;
 use crate::duration::{UNITS, parse_nanoseconds};
 use crate::providers::LOCAL_EPSILON_US;
@@ -23,17 +20,17 @@ const MS: u64 = 1_000_000;
 const S: u64 = 1_000_000_000;
 
 /// Parses the values of all `--clock` flags.
-pub fn choices<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockChoices, SpecError> {
-    let mut specs = ClockChoices::default();
+pub fn specs<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockSpecs, SpecError> {
+    let mut specs = ClockSpecs::default();
     let mut all = None;
     for text in texts {
         let name_end = text.find('=').filter(|at| !text[..*at].contains(':'));
         let Some(name_end) = name_end else {
-            set(&mut all, choice(text, 0)?, text, "all nodes")?;
+            set(&mut all, spec(text, 0)?, text, "all nodes")?;
             continue;
         };
         let name = &text[..name_end];
-        let parsed = choice(text, name_end + 1)?;
+        let parsed = spec(text, name_end + 1)?;
         let number = name.strip_prefix('n').and_then(|digits| digits.parse().ok());
         match (name, number) {
             ("client", _) => set(&mut specs.client, parsed, text, "the clients")?,
@@ -53,8 +50,8 @@ pub fn choices<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockChoices,
 }
 
 fn set(
-    index: &mut Option<ClockChoice>,
-    spec: ClockChoice,
+    index: &mut Option<ClockSpec>,
+    spec: ClockSpec,
     text: &str,
     whose: &str,
 ) -> Result<(), SpecError> {
@@ -64,19 +61,13 @@ fn set(
     }
 }
 
-/// The error of a released parser for a setting that its result cannot hold.
-pub fn without_span(text: &str) -> SpecError {
-    let hint = "pass this clock to --clock, or to `DbBuilder::clock`";
-    error("a `ClockSpec` cannot hold `span`".into(), text, 0, Some(hint.into()))
-}
-
 /// Parses the clock that starts at byte `start` of `text`.
-pub fn choice(text: &str, start: usize) -> Result<ClockChoice, SpecError> {
+pub fn spec(text: &str, start: usize) -> Result<ClockSpec, SpecError> {
     let provider_end = text[start..].find(':').map_or(text.len(), |at| start + at);
     let provider = &text[start..provider_end];
     let settings_at = (provider_end + 1).min(text.len());
     let settings = |keys| Settings::new(text, settings_at, ',', keys);
-    let spec = match provider {
+    match provider {
         "local" => {
             let mut settings = settings(&["epsilon"])?;
             let epsilon_us = settings.size("epsilon", US)?.unwrap_or(LOCAL_EPSILON_US);
@@ -87,10 +78,8 @@ pub fn choice(text: &str, start: usize) -> Result<ClockChoice, SpecError> {
         ])?)
         .map(ClockSpec::Simulated),
         "masters" => {
-            let mut settings = settings(&["poll", "drift", "key-file", "evict", "span"])?;
-            let spans = settings.switch("span")?.unwrap_or(false);
-            let spec = ClockSpec::Masters(masters(settings, text, settings_at)?);
-            return Ok(ClockChoice { spec, spans });
+            let settings = settings(&["poll", "drift", "key-file", "evict", "span"])?;
+            masters(settings, text, settings_at).map(ClockSpec::Masters)
         }
         "system" => {
             settings(&[])?;
@@ -118,8 +107,7 @@ pub fn choice(text: &str, start: usize) -> Result<ClockChoice, SpecError> {
             );
             Err(error(format!("unknown clock `{provider}`"), text, start, Some(hint)))
         }
-    };
-    spec.map(ClockChoice::from)
+    }
 }
 
 pub fn cluster(text: &str) -> Result<Option<ClusterSpec>, SpecError> {
@@ -178,17 +166,17 @@ fn masters(mut settings: Settings<'_>, text: &str, start: usize) -> Result<Maste
     spec.drift_ppm = settings.applied("drift")?.unwrap_or(spec.drift_ppm);
     spec.key_file = settings.text("key-file")?;
     spec.evict = settings.switch("evict")?.unwrap_or(spec.evict);
+    spec.spans = settings.switch("span")?.unwrap_or(spec.spans);
     Ok(spec)
 }
 
-/// The settings of a running simulated clock. The first [`ERRORS`] are those of a [`ClockChange`].
-pub const CHANGES: [&str; 9] =
+/// The settings of a running simulated clock.
+const CHANGES: [&str; 9] =
     ["honest", "offset", "drift", "epsilon", "lie", "hasty", "evict", "applied", "check"];
-pub const ERRORS: usize = 6;
 
-/// Parses a change to a simulated clock, written as a space-separated list of these settings.
-pub fn adjustment(text: &str, keys: &[&str]) -> Result<Adjustment, SpecError> {
-    let mut settings = Settings::new(text, 0, ' ', keys)?;
+/// Parses a change to a simulated clock, written as a space-separated list of settings.
+pub fn change(text: &str) -> Result<ClockChange, SpecError> {
+    let mut settings = Settings::new(text, 0, ' ', &CHANGES)?;
     let change = ClockChange {
         honest: settings.switch("honest")?.unwrap_or(false),
         offset_us: settings.offset("offset")?,
@@ -196,18 +184,15 @@ pub fn adjustment(text: &str, keys: &[&str]) -> Result<Adjustment, SpecError> {
         epsilon_us: settings.size("epsilon", US)?,
         lie_us: settings.size("lie", US)?,
         hasty: settings.switch("hasty")?,
-    };
-    let adjustment = Adjustment {
-        change,
         evict: settings.switch("evict")?,
         applied_ppm: settings.applied("applied")?,
         check_ms: settings.within("check", MS, CHECK_MS)?,
     };
-    if adjustment == Adjustment::default() {
+    if change == ClockChange::default() {
         let hint = "drift=2000 offset=-3ms epsilon=5ms lie=2ms hasty=on, or honest";
         return Err(error("the change is empty".into(), text, 0, Some(hint.into())));
     }
-    Ok(adjustment)
+    Ok(change)
 }
 
 /// The `key=value` settings parsed from a string.

@@ -187,7 +187,14 @@ fn any_spec() -> impl Strategy<Value = ClockSpec> {
     let masters = (addresses, 100u64..=3_600_000, 0u32..=500_000, path.clone(), any::<bool>())
         .prop_map(|(addresses, poll_ms, drift_ppm, key_file, evict)| {
             let addresses = addresses.into_iter().collect();
-            ClockSpec::Masters(MastersSpec { addresses, poll_ms, drift_ppm, key_file, evict })
+            ClockSpec::Masters(MastersSpec {
+                addresses,
+                poll_ms,
+                drift_ppm,
+                key_file,
+                evict,
+                spans: poll_ms % 2 == 0,
+            })
         });
     prop_oneof![
         (0..=day_us as u64).prop_map(|epsilon_us| ClockSpec::Local { epsilon_us }),

@@ -46,13 +46,11 @@ impl ReadWrite {
     }
 
     /// Makes the attempt read all further keys. Call it before an effect that a user would see twice.
-    #[doc(hidden)]
     pub fn stop_assuming(&self) {
         self.shared.state.lock().assumes = false;
     }
 
     /// Whether [`assume_new_keys`](Self::assume_new_keys) has had an effect.
-    #[doc(hidden)]
     pub fn assumes_new_keys(&self) -> bool {
         self.shared.state.lock().assumes
     }
@@ -65,7 +63,6 @@ impl ReadWrite {
     }
 
     /// Whether an earlier attempt was aborted, and not only because of its assumption.
-    #[doc(hidden)]
     pub fn follows_conflict(&self) -> bool {
         !self.shared.is_first && !self.shared.state.lock().follows_assumption
     }

@@ -49,7 +49,6 @@ impl ReadWrite {
 
     /// Lets the commit call `hook` after a wait. Returns whether it certainly does. Otherwise the
     /// caller binds now.
-    #[doc(hidden)]
     pub fn bind_with(&self, hook: Arc<dyn SchemaHook>) -> bool {
         let mut state = self.shared.state.lock();
         (state.bounds.hook, state.bounds.first_phase) = (Some(hook), None);
@@ -58,14 +57,12 @@ impl ReadWrite {
     }
 
     /// Makes the commit call `hook` once all writes are staged or locked (G28).
-    #[doc(hidden)]
     pub fn bind_late(&self, hook: Arc<dyn SchemaHook>) {
         let bounds = &mut self.shared.state.lock().bounds;
         (bounds.hook, bounds.first_phase) = (Some(hook), Some(Phase::Locking));
     }
 
     /// Gives the commit a further bound.
-    #[doc(hidden)]
     pub fn set_lease(&self, lease: Arc<dyn CommitLease>) {
         self.shared.state.lock().bounds.lease = Some(lease);
     }

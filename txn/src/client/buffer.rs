@@ -224,7 +224,6 @@ impl ReadWrite {
 
     /// Buffers a write or a deletion that changes only these columns of a row of `path` (X19).
     /// `places` are as for [`put_stamped`](Self::put_stamped).
-    #[doc(hidden)]
     pub fn change(
         &self,
         key: Key,
@@ -240,7 +239,6 @@ impl ReadWrite {
 
     /// Buffers whole rows of `path`, whose keys are distinct. Into an empty buffer, ascending keys
     /// need no search.
-    #[doc(hidden)]
     pub fn put_distinct(&self, rows: &[(Key, Value)], path: u32) {
         let changed = Some((path, Columns::ALL));
         let writes = rows.iter().map(|(key, value)| {
@@ -275,7 +273,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// Fails if a temporary file cannot be read.
-    #[doc(hidden)]
     pub fn has_written_since(&self, key: &Key, count: usize) -> Result<bool, Error> {
         Ok(self
             .shared
@@ -301,7 +298,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `InvalidArgument` if they exceed [`COMMIT_BYTES_MAX`].
-    #[doc(hidden)]
     pub fn check_size(&self) -> Result<(), Error> {
         self.shared.state.lock().check_size()
     }
@@ -339,13 +335,11 @@ impl ReadWrite {
     }
 
     /// The number of writes that reads through this handle see.
-    #[doc(hidden)]
     pub fn visible_writes(&self) -> usize {
         self.visible.min(self.shared.state.lock().count())
     }
 
     /// Returns a handle to the same transaction whose reads see only its first `count` writes.
-    #[doc(hidden)]
     #[must_use]
     pub fn as_of(&self, count: usize) -> ReadWrite {
         ReadWrite { visible: count.min(self.visible_writes()), ..self.clone() }

@@ -77,7 +77,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// The read fails.
-    #[doc(hidden)]
     pub async fn read_ahead(&self, keys: Vec<Key>, need: Need) -> Result<Vec<Key>, Error> {
         if has_fault(plants::PREFETCH_UNLOCKED) {
             let rows = Box::pin(self.strong_snapshot()?.get_many(&keys)).await?;

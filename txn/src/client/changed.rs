@@ -14,7 +14,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// Returns `Aborted` if the whole transaction must be retried.
-    #[doc(hidden)]
     pub async fn freeze(&self, range: &KeyRange) -> Result<(), Error> {
         Box::pin(self.validate()).await?;
         self.lock(range, LockMode::Exclusive).await?;
@@ -25,7 +24,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `Aborted` if it has changed, and as for a read.
-    #[doc(hidden)]
     pub async fn freeze_unchanged(&self, range: &KeyRange) -> Result<(), Error> {
         let writer = self.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
         match writer.view(LockMode::Exclusive)? {
@@ -45,7 +43,6 @@ impl Snapshot {
     ///
     /// # Errors
     /// The same as for [`get`](Self::get).
-    #[doc(hidden)]
     pub async fn changed_keys(
         &self,
         range: &KeyRange,

@@ -168,7 +168,6 @@ impl ReadWrite {
     /// One group decides when the request arrives. With several, a participant first replicates its
     /// prepare record and reports it, which makes two round trips. So does the search for an
     /// unknown leader. Both figures have a margin.
-    #[doc(hidden)]
     pub fn time_to_decide(&self, enough: Duration) -> Option<Duration> {
         let Inner { router, placement, .. } = &*self.shared.inner;
         let of_several = router.longest_round_trip() * 5 / 2;
@@ -333,7 +332,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// The same as for `outcome`.
-    #[doc(hidden)]
     pub async fn cancel(&self) -> Result<Outcome, Error> {
         self.ask_for_outcome(true).await
     }

@@ -15,7 +15,6 @@ impl ReadWrite {
     /// # Errors
     /// `Aborted` if a group has released the locks or does not answer. `DeadlineExceeded` after the
     /// transaction's deadline.
-    #[doc(hidden)]
     pub async fn confirm_reads(&self) -> Result<(), Error> {
         let Ok(known) = self.open_state().map(|state| state.abort.clone()) else { return Ok(()) };
         known.map_or(Ok(()), Err)?;

@@ -6,7 +6,6 @@
 use super::{ReadWrite, Snapshot};
 use proto::{Error, Key, KeyRange, Value};
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Returns a handle to the same transaction that reads and changes such rows.
     #[must_use]

@@ -30,7 +30,6 @@ impl Retryable for Ended {
     }
 }
 
-#[doc(hidden)]
 impl Client {
     /// Takes `count` values from the counter in a key, which never passes `end`. If that needs a
     /// commit, the leader gets as many further values as `spare` returns for the next one.

@@ -93,7 +93,6 @@ impl Hurried<'_> {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Awaits reads whose locks come earlier than a statement would take them. In an
     /// [eager](Self::is_eager) attempt they must not wait, and one refusal frees them all. They return

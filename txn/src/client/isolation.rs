@@ -115,7 +115,6 @@ fn claim_of(write: &Buffered) -> Claim {
 }
 
 /// How a read relates to the snapshot of its transaction.
-#[doc(hidden)]
 pub enum View {
     /// It locks the newest rows.
     Newest,
@@ -127,33 +126,28 @@ pub enum View {
 
 impl ReadWrite {
     /// Gives this attempt snapshot isolation. Call it before the first read or write.
-    #[doc(hidden)]
     pub fn isolate(&self) {
         self.shared.state.lock().isolated.get_or_insert_default();
     }
 
     /// Gives this attempt the level READ COMMITTED. Call it before the first read or write.
-    #[doc(hidden)]
     pub fn isolate_statements(&self) {
         self.isolate_eagerly();
         self.shared.state.lock().isolated.get_or_insert_default().is_read_committed = true;
     }
 
     /// Like [`isolate`](Self::isolate), for a patient attempt whose statements lock their writes.
-    #[doc(hidden)]
     pub fn isolate_eagerly(&self) {
         self.be_patient();
         self.shared.state.lock().isolated.get_or_insert_default().is_eager = true;
     }
 
     /// Whether one of these two functions has isolated the attempt.
-    #[doc(hidden)]
     pub fn is_eager(&self) -> bool {
         self.shared.state.lock().is_eager()
     }
 
     /// Forgets a snapshot that no statement has read.
-    #[doc(hidden)]
     pub fn forget_snapshot(&self) {
         self.shared.state.lock().isolated.iter_mut().for_each(|isolated| isolated.snapshot = None);
     }
@@ -162,7 +156,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `ClockUnavailable`.
-    #[doc(hidden)]
     pub fn take_snapshot(&self) -> Result<(), Error> {
         if self.is_eager() && !self.is_read_committed() {
             self.clone().viewing().view(LockMode::Shared)?;
@@ -177,7 +170,6 @@ impl ReadWrite {
     }
 
     /// Whether the attempt has that level.
-    #[doc(hidden)]
     pub fn is_read_committed(&self) -> bool {
         self.shared.state.lock().is_read_committed()
     }
@@ -186,7 +178,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `ClockUnavailable`.
-    #[doc(hidden)]
     pub async fn begin_statement(&self, is_repeated: bool) -> Result<Timestamp, Error> {
         // G44: an earlier holder of a lock may have committed above this clock.
         self.shared.inner.reached(self.newest_seen()).await?;
@@ -203,7 +194,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `Aborted` after a lost lock, and `ClockUnavailable`.
-    #[doc(hidden)]
     pub async fn end_statement(&self) -> Result<(), Error> {
         let Some(snapshot) = self.statement_snapshot() else { return Ok(()) };
         self.open_state()?.isolated.get_or_insert_default().snapshot = None;
@@ -211,14 +201,12 @@ impl ReadWrite {
     }
 
     /// Whether the reads of queries see a snapshot, and so take only the locks that they ask for.
-    #[doc(hidden)]
     pub fn has_snapshots(&self) -> bool {
         let state = self.shared.state.lock();
         state.isolated.is_some() || state.optimistic.is_some()
     }
 
     /// At READ COMMITTED, the snapshot that this handle shows, unless the attempt has writes to add.
-    #[doc(hidden)]
     pub fn unwritten_snapshot(&self) -> Option<Snapshot> {
         let is_plain =
             self.is_read_committed() && self.visible_writes() == 0 && self.private().is_none();
@@ -237,7 +225,6 @@ impl ReadWrite {
     }
 
     /// The timestamp of the snapshot, once an attempt that reads one has taken it.
-    #[doc(hidden)]
     pub fn snapshot_timestamp(&self) -> Option<Timestamp> {
         let state = self.shared.state.lock();
         let isolated = state.isolated.as_ref().map(|isolated| &isolated.snapshot);
@@ -249,7 +236,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// The attempt has ended, or `ClockUnavailable`.
-    #[doc(hidden)]
     pub fn view(&self, mode: LockMode) -> Result<View, Error> {
         let mut state = self.open_state()?;
         if self.is_deriving {
@@ -284,7 +270,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// As for a read of a snapshot.
-    #[doc(hidden)]
     pub async fn peek(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>, Error> {
         let snapshot = self.statement_snapshot().map_or_else(|| self.strong_snapshot(), Ok)?;
         Box::pin(snapshot.get_many(keys)).await
@@ -416,7 +401,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `Aborted` if one of them has changed since the snapshot.
-    #[doc(hidden)]
     pub async fn verify_writes(&self) -> Result<(), Error> {
         if self.snapshot_timestamp().is_none() && !self.is_eager() {
             return Ok(());

@@ -36,7 +36,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// The same as for `keep_alive`.
-    #[doc(hidden)]
     pub async fn mark_idle(&self) -> Result<(), Error> {
         self.keep_alive_within(self.shared.limits, true).await
     }
@@ -75,14 +74,12 @@ impl ReadWrite {
     }
 
     /// Whether the client has started to commit or roll back.
-    #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         !self.phase().is_open()
     }
 
     /// Gives up the locks, as if an older transaction had taken them: the groups answer further
     /// requests with `Aborted`. Has no effect once the commit has begun.
-    #[doc(hidden)]
     pub fn give_up_locks(&self) {
         let Ok(asked) = self.open_state().map(|state| state.asked.clone()) else { return };
         self.forget_rows();

@@ -30,7 +30,6 @@ fn decode(row: &Row) -> Option<(KeyRange, String)> {
 
 impl ReadWrite {
     /// Sets the zone for the leaders of the database with this prefix. `None` removes it.
-    #[doc(hidden)]
     pub fn set_leader_zone(&self, database: &[u8], zone: Option<&str>) {
         match zone {
             Some(zone) => self.put(key(database), zone.to_owned().into()),
@@ -39,7 +38,6 @@ impl ReadWrite {
     }
 }
 
-#[doc(hidden)]
 impl Client {
     /// Removes the zone of a dropped database, if it has one.
     ///

@@ -191,7 +191,6 @@ impl ReadWrite {
     }
 
     /// Whether a second read of a key needs no request (X28).
-    #[doc(hidden)]
     pub fn keeps_rows(&self) -> bool {
         let state = self.shared.state.lock();
         (state.isolated.is_none() || state.basis() == Basis::Newest)

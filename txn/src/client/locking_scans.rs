@@ -77,7 +77,6 @@ impl ReadWrite {
     /// # Errors
     /// The same as for [`scan_page`](Self::scan_page), and `InvalidArgument` if the read is not
     /// valid.
-    #[doc(hidden)]
     pub async fn read_ranges(&self, read: &RangeRead, mode: LockMode) -> Result<Page, Error> {
         let shared = &self.shared;
         self.check_known(&read.ranges)?;
@@ -101,7 +100,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// Returns `Aborted` if the whole transaction must be retried.
-    #[doc(hidden)]
     pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
         if self.private().is_some_and(|private| private.has(&range.start)) {
             return Ok(());

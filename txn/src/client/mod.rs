@@ -38,7 +38,6 @@ mod locking_reads;
 mod locking_scans;
 mod locks_first;
 mod mover;
-#[doc(hidden)]
 pub mod network;
 mod newest;
 mod notes;
@@ -76,17 +75,12 @@ pub use placements::{Assignment, Placements};
 pub use raise::{RaiseSteps, raise};
 pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::ReadWrite;
-#[doc(hidden)]
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
-#[doc(hidden)]
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
-#[doc(hidden)]
 pub use {isolation::View, private::PrivateRows, trips::Trips};
-#[doc(hidden)]
 pub use {notes::TakenNotes, observed::Observed, observed::Observer};
-#[doc(hidden)]
 pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
 
 use crate::sizes::Sizes;
@@ -120,7 +114,6 @@ pub trait ClientClock: Send + Sync {
     /// Completes after `duration`.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
     /// With cluster time, nothing may expire by a later time than this (T19). Other clocks have none.
-    #[doc(hidden)]
     fn expiry_limit(&self) -> Option<Timestamp> {
         None
     }
@@ -157,7 +150,6 @@ pub struct ClientConfig {
 impl ClientConfig {
     /// The time-outs of a cluster's clients. A first attempt waits about as long as a group needs to
     /// replace a silent leader.
-    #[doc(hidden)]
     pub fn of_cluster() -> ClientConfig {
         ClientConfig { attempt_ms: 700, attempt_ms_max: 3_000, ..ClientConfig::default() }
     }
@@ -304,13 +296,11 @@ impl Client {
     }
 
     /// Whether the universe keeps its own time, which may be far from UTC (T14).
-    #[doc(hidden)]
     pub fn has_cluster_time(&self) -> bool {
         self.inner.clock.expiry_limit().is_some()
     }
 
     /// The time by which rows, change records and backups expire, if it is `now` (T19).
-    #[doc(hidden)]
     pub fn expiry_time(&self, now: Timestamp) -> Timestamp {
         self.inner.clock.expiry_limit().map_or(now, |limit| limit.min(now))
     }
@@ -319,7 +309,6 @@ impl Client {
     ///
     /// # Errors
     /// `FailedPrecondition` if that would take long.
-    #[doc(hidden)]
     pub async fn await_backup_time(&self, at: Timestamp) -> Result<(), Error> {
         const WAIT_S_MAX: u64 = 10;
         if !self.has_cluster_time() {
@@ -341,20 +330,17 @@ impl Client {
     }
 
     /// Like [`pause`](Self::pause), but the future does not keep the client.
-    #[doc(hidden)]
     pub fn pause_alone(&self, duration: Duration) -> impl Future<Output = ()> + Send + use<> {
         let clock = self.inner.clock.clone();
         async move { clock.sleep(duration).await }
     }
 
     /// The settings of this client.
-    #[doc(hidden)]
     pub fn config(&self) -> &ClientConfig {
         &self.inner.config
     }
 
     /// The sizes at which work counts as large.
-    #[doc(hidden)]
     pub fn sizes(&self) -> Sizes {
         self.inner.sizes
     }
@@ -465,7 +451,6 @@ impl Client {
     ///
     /// # Errors
     /// Returns any error from the closure or the commit.
-    #[doc(hidden)]
     pub async fn run_as_oldest<T, E, F, Fut>(&self, work: F) -> Result<(T, Receipt), E>
     where
         E: Retryable,

@@ -20,7 +20,6 @@ impl Drop for NewestAllowed<'_> {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Call it after [`begin_statement`](Self::begin_statement).
     pub fn allow_newest(&self) -> NewestAllowed<'_> {

@@ -84,7 +84,6 @@ impl Iterator for TakenNotes {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Adds a note about the next write. It needs about `bytes` in the commit.
     pub fn note(&self, (id, topic): (u32, Topic), key: &[u8], content: Value, bytes: usize) {

@@ -35,7 +35,6 @@ impl Observed {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Returns a reference that does not keep the attempt.
     pub fn observed(&self) -> Observed {
@@ -43,7 +42,6 @@ impl ReadWrite {
     }
 }
 
-#[doc(hidden)]
 impl Client {
     /// Tells `observer` of each new attempt. Only the first call has an effect.
     pub fn observe_attempts(&self, observer: Observer) {

@@ -44,7 +44,6 @@ impl State {
 impl ReadWrite {
     /// Lets this attempt read without locks. Call it before the first read or write. It has no
     /// effect under snapshot isolation.
-    #[doc(hidden)]
     pub fn be_optimistic(&self) {
         let mut state = self.shared.state.lock();
         if state.isolated.is_none() {
@@ -88,7 +87,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `Aborted` if a row has changed since the snapshot.
-    #[doc(hidden)]
     pub async fn validate_for_commit(&self) -> Result<(), Error> {
         let needs_it = {
             let state = self.shared.state.lock();
@@ -101,7 +99,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `Aborted` if a row has changed since the snapshot.
-    #[doc(hidden)]
     pub async fn end_optimism(&self) -> Result<(), Error> {
         if self.reads_optimistically() { Box::pin(self.validate()).await } else { Ok(()) }
     }

@@ -110,7 +110,6 @@ impl Drop for Marked<'_> {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Makes the attempt patient. It must then hold all its locks before it commits.
     pub fn be_patient(&self) {

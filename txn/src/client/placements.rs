@@ -47,7 +47,6 @@ pub struct Assignment {
     pub placement: String,
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Like [`Client::assign_placements`], as a part of this transaction.
     ///

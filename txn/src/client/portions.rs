@@ -21,7 +21,6 @@ impl ReadWrite {
     ///
     /// # Errors
     /// `FailedPrecondition` if a group must still serve reads before `unused_from`.
-    #[doc(hidden)]
     pub async fn clear(&self, range: &KeyRange, unused_from: Timestamp) -> Result<(), Error> {
         let mut groups: BTreeMap<GroupId, Vec<KeyRange>> = BTreeMap::new();
         self.pieces_of(range)

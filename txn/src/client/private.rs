@@ -188,7 +188,6 @@ impl Drop for Pending {
 
 impl Snapshot {
     /// Shows private rows as they are now, whatever the timestamp. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn use_private(&self, rows: &Arc<PrivateRows>) {
         self.private_slot().get_or_init(|| Box::new(rows.seen()));
     }
@@ -196,7 +195,6 @@ impl Snapshot {
 
 impl ReadWrite {
     /// Reads and writes private rows. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn use_private(&self, rows: &Arc<PrivateRows>) {
         self.shared.private.get_or_init(|| Box::new(rows.seen()));
     }

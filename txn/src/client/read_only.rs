@@ -131,13 +131,11 @@ impl Snapshot {
     }
 
     /// Chooses the replicas for all further reads (R16). Only the first call has an effect.
-    #[doc(hidden)]
     pub fn direct(&self, direction: Direction) {
         self.shared.direction.get_or_init(|| Box::new(direction));
     }
 
     /// Announces reads of these ranges (R17). Only the first call that finds followers has an effect.
-    #[doc(hidden)]
     pub fn expect(&self, ranges: impl Iterator<Item = KeyRange>) {
         let Shared { inner, is_strong, at_least, followers, .. } = &*self.shared;
         if *is_strong && let Some(found) = Followers::find(inner, ranges, *at_least) {
@@ -146,7 +144,6 @@ impl Snapshot {
     }
 
     /// Counts the later requests, and returns their counter. Only the first call sets it.
-    #[doc(hidden)]
     pub fn count_trips(&self, trips: Arc<Trips>) -> Arc<Trips> {
         self.shared.trips.get_or_init(|| trips).clone()
     }
@@ -213,7 +210,6 @@ impl Snapshot {
     }
 
     /// Returns a handle to the same snapshot for reads that no other read can join.
-    #[doc(hidden)]
     #[must_use]
     pub fn alone(mut self) -> Snapshot {
         self.gathers = false;
@@ -279,7 +275,6 @@ impl Snapshot {
     ///
     /// # Errors
     /// The same as for [`get`](Self::get), and `InvalidArgument` if the read is not valid.
-    #[doc(hidden)]
     pub async fn read_ranges(&self, read: &RangeRead) -> Result<Page, Error> {
         let shared = &self.shared;
         if let Some(Found::Page(page)) = self.try_read(Sought::Page(read)) {

@@ -227,19 +227,16 @@ impl ReadWrite {
     }
 
     /// The error with which a read or the commit of the attempt before was aborted, if any.
-    #[doc(hidden)]
     pub fn earlier_abort(&self) -> Option<Error> {
         self.shared.state.lock().earlier_abort.clone()
     }
 
     /// Whether the attempt has locked or written keys of a root table with such a key id.
-    #[doc(hidden)]
     pub fn has_touched(&self, is_meant: impl Fn(&u32) -> bool) -> bool {
         self.shared.state.lock().touched.iter().any(is_meant)
     }
 
     /// Whether the attempt may have written a key of this range, which lies in one root table.
-    #[doc(hidden)]
     pub fn has_written_in(&self, range: &KeyRange) -> bool {
         let state = self.shared.state.lock();
         // Staged writes have left the buffer.
@@ -249,7 +246,6 @@ impl ReadWrite {
     }
 
     /// Counts the later reads, also those of its snapshots, and returns their counter.
-    #[doc(hidden)]
     pub fn count_trips(&self) -> Arc<super::Trips> {
         let trips = self.shared.trips.get_or_init(Arc::default);
         let state = self.shared.state.lock();
@@ -279,7 +275,6 @@ impl ReadWrite {
 
     /// Returns a handle to the same transaction whose reads take this lock, whatever mode they name.
     /// They return whole rows of all paths, but the caller may use only what the claim reads (X18).
-    #[doc(hidden)]
     #[must_use]
     pub fn claiming(&self, need: impl Into<Need>) -> ReadWrite {
         ReadWrite { need: Some(need.into()), ..self.clone() }
@@ -287,7 +282,6 @@ impl ReadWrite {
 
     /// Returns a handle to the same transaction for the reads of a query. With
     /// [snapshot isolation](Self::isolate), they see the snapshot.
-    #[doc(hidden)]
     #[must_use]
     pub fn viewing(self) -> ReadWrite {
         let statement = self.statement.clone().or_else(|| self.statement_snapshot());
@@ -295,7 +289,6 @@ impl ReadWrite {
     }
 
     /// Returns a handle to the same transaction for reads that no other read can join.
-    #[doc(hidden)]
     #[must_use]
     pub fn alone(mut self) -> ReadWrite {
         self.gathers = false;
@@ -323,7 +316,6 @@ impl ReadWrite {
     }
 
     /// Whether a read has failed with `Aborted`.
-    #[doc(hidden)]
     pub fn is_aborted(&self) -> bool {
         self.shared.state.lock().is_aborted
     }

@@ -68,7 +68,6 @@ impl State {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Returns the point from which [`free_since`](Self::free_since) frees locks. All writes so far
     /// must have theirs.

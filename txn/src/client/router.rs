@@ -136,7 +136,6 @@ impl Router {
     /// `ClockUnavailable` if a majority of the nodes have no clock bound (T5), and
     /// `DeadlineExceeded` otherwise. Neither error says whether the operation took effect. Use the
     /// transaction id to find out (X9).
-    #[doc(hidden)]
     pub async fn call(&self, group: GroupId, operation: Operation) -> Result<Reply, Error> {
         self.call_within(group, operation, None, self.limits()).await
     }
@@ -332,7 +331,6 @@ impl Router {
     ///
     /// # Errors
     /// Returns the node's error, or `DeadlineExceeded`.
-    #[doc(hidden)]
     pub async fn call_node(
         &self,
         node: NodeId,
@@ -359,7 +357,6 @@ impl Router {
     }
 
     /// Sends a request to the known leader and ignores the answer.
-    #[doc(hidden)]
     pub fn post(&self, group: GroupId, operation: Operation) {
         let target = self.leader(group);
         let relay = self.detours.lock().relay_for(target.node);

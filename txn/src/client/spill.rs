@@ -111,7 +111,6 @@ impl State {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Lifts the limit of one commit. With a disk, [`spill`](Self::spill) keeps the writes in memory
     /// below `memory_bytes`. Call this before the first write.

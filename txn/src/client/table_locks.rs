@@ -18,7 +18,6 @@ impl State {
     }
 }
 
-#[doc(hidden)]
 impl ReadWrite {
     /// Locks the table with these keys and this path. The mode comes first, on the first key, so two
     /// calls never share the groups between them.

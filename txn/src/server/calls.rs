@@ -53,7 +53,6 @@ impl Manager {
     /// The caller must first check the deadline. It must also check either that this replica is the
     /// leader with a valid lease, or that the operation is a read at a timestamp and the replica has
     /// a tablet. Afterwards it must run the scans that [`take_scans`](Self::take_scans) returns.
-    #[doc(hidden)]
     pub fn call(
         &mut self,
         now: Interval,

@@ -12,7 +12,6 @@ use truetime::Interval;
 impl Manager {
     /// Marks the transactions of a client that has lost its connection. Those that were waiting for
     /// a read are aborted, and those that have asked to commit continue.
-    #[doc(hidden)]
     pub fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
         self.as_leader(|leader| leader.client_left(now, client, out));
     }

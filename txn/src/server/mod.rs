@@ -34,10 +34,8 @@ mod retention;
 mod roles;
 mod safe_time;
 mod scans;
-#[doc(hidden)]
 pub mod staged;
 mod staging;
-#[doc(hidden)]
 pub mod tally;
 #[cfg(test)]
 mod tests;
@@ -49,7 +47,6 @@ pub use config::Config;
 pub use holdings::{Holdings, Origin};
 pub use reads::{Purpose, ReadJob, ReadTag, Unapplied};
 pub use safe_time::MinNext;
-#[doc(hidden)]
 pub use scans::Scan;
 pub use usage::Usage;
 
@@ -165,31 +162,26 @@ impl Manager {
     }
 
     /// Sets the time in which another group answers. Two-phase commit waits accordingly.
-    #[doc(hidden)]
     pub fn set_round_trip(&mut self, round_trip_us: u64) {
         self.round_trip_us = round_trip_us;
     }
 
     /// Sets the sizes. Call this before the replica leads.
-    #[doc(hidden)]
     pub fn set_sizes(&mut self, sizes: Sizes) {
         self.sizes = sizes;
     }
 
     /// The memory for the locks of large transactions (Z23).
-    #[doc(hidden)]
     pub fn lock_bytes(&self) -> usize {
         self.leading.as_ref().map_or(0, |leading| leading.locks.memory_bytes())
     }
 
     /// Says whether the locks of the server exceed their budget. Many locks then grow into ranges.
-    #[doc(hidden)]
     pub fn set_locks_scarce(&mut self, are_scarce: bool) {
         self.leading.iter_mut().for_each(|leading| leading.are_locks_scarce = are_scarce);
     }
 
     /// The keys and records that were handled since the last call (Z16).
-    #[doc(hidden)]
     pub fn take_work(&mut self) -> usize {
         let locks = self.leading.as_mut().map_or(0, |of| std::mem::take(&mut of.locks.work));
         locks + std::mem::take(&mut self.work)
@@ -217,7 +209,6 @@ impl Manager {
     }
 
     /// The transactions that wait for a lock.
-    #[doc(hidden)]
     pub fn blocked(&self) -> impl Iterator<Item = proto::TxnId> {
         self.leading.iter().flat_map(|leading| leading.locks.blocked())
     }
@@ -229,7 +220,6 @@ impl Manager {
     }
 
     /// The claims on at most `spans_max` keys and ranges. Empty unless this replica is the leader.
-    #[doc(hidden)]
     pub fn claims(&self, spans_max: usize) -> Vec<Held> {
         self.leading.as_ref().map_or_else(Vec::new, |leading| leading.locks.claims(spans_max))
     }

@@ -2,7 +2,6 @@
 
 use super::Manager;
 
-#[doc(hidden)]
 impl Manager {
     /// Managers with equal descriptions behave alike. Resets the statistics of the lock table.
     pub fn describe(&mut self) -> String {

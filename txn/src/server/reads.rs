@@ -210,7 +210,6 @@ impl Manager {
 
     /// Calls `run` if a read needs no wait and would not be refused (R15). The caller must first check
     /// that this replica has a tablet.
-    #[doc(hidden)]
     pub fn read_directly<T>(
         &mut self,
         now: Interval,
@@ -343,7 +342,6 @@ impl Manager {
     }
 
     /// Fails the request of a read that has met damage on the disk (Y4).
-    #[doc(hidden)]
     pub fn read_failed(&mut self, now: Interval, tag: ReadTag, error: Error, out: &mut Effects) {
         match tag.purpose {
             Purpose::Answer(id) => out.reply.push((id, Err(error))),

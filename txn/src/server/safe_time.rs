@@ -205,7 +205,6 @@ impl Manager {
 
     /// Ensures that later entries get timestamps above `at`. This holds for this leader (L4) and
     /// for the next one, whose lease begins after `at` (L3, L5).
-    #[doc(hidden)]
     pub fn raise_s_max(&mut self, at: Timestamp) {
         if let Some(leading) = self.leading.as_mut()
             && !has_fault(plants::MIN_NEXT_TS_FORGOTTEN)
@@ -254,7 +253,6 @@ impl Manager {
     /// Returns the timestamp that this follower should ask the leader to promise. It is the newest
     /// timestamp among the waiting reads, ignoring reads beyond `ahead_max` and reads that an
     /// earlier promise covers.
-    #[doc(hidden)]
     pub fn wanted_promise(&self, now: Interval) -> Option<Timestamp> {
         if self.leading.is_some() {
             return None;

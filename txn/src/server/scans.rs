@@ -90,7 +90,6 @@ impl Wanted {
 
 impl Manager {
     /// Removes and returns the scans to run. Only [`call`](Self::call) with terms causes any (X16).
-    #[doc(hidden)]
     pub fn take_scans(&mut self) -> Vec<Scan> {
         std::mem::take(&mut self.reads.scans)
     }

@@ -119,7 +119,6 @@ pub struct Changed {
     pub portion: Option<(u32, Option<PortionRecord>)>,
 }
 
-#[doc(hidden)]
 impl Manager {
     /// The attempts that have portions here.
     pub fn staged(&self) -> &AllStaged {

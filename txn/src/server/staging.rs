@@ -106,7 +106,6 @@ impl Staging {
     }
 }
 
-#[doc(hidden)]
 impl Manager {
     /// Removes and returns the entries to replicate before [`Effects::propose`].
     pub fn take_steps(&mut self) -> Vec<Step> {

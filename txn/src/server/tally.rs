@@ -44,7 +44,6 @@ impl Cause {
 
 /// What a replica has counted while it was the leader.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Tally {
     /// The number of aborts, indexed by [`Cause`].
     pub aborts: [u64; Cause::ALL.len()],
@@ -64,7 +63,6 @@ impl AddAssign for Tally {
 
 impl Manager {
     /// What this replica has counted since it started.
-    #[doc(hidden)]
     pub fn tally(&self) -> Tally {
         self.tally
     }

@@ -40,7 +40,6 @@ impl PendingRead {
 
 impl Manager {
     /// Refers the reads that wait for portions to the leader, because only it can hasten them.
-    #[doc(hidden)]
     pub fn refer_reads(&mut self, leader: NodeId, out: &mut Effects) {
         for (_, staged) in committed(&self.staged).filter(|(_, of)| of.has_records()) {
             let waiting =

@@ -4,8 +4,8 @@ use super::{Delimited, Form};
 use crate::ShellError;
 use crate::commands::{format_of, unquoted};
 use meridian_command::output::RowFormat;
+use sql::CopyFile;
 use sql::catalog::Dialect;
-use sql::internal::CopyFile;
 use sql::parts_in;
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 
 use crate::{Shell, ShellError};
 use meridian_command::interrupt::ctrl_c;
-use sql::internal::CopyFile;
+use sql::CopyFile;
 use sql::{Code, Error, Field, ResultSet, Value};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};

@@ -127,7 +127,7 @@ fn google_functions() -> Vec<Function> {
     let listed = sql::functions::FUNCTIONS.iter().map(|listed| {
         function(listed.name, listed.arguments, listed.signatures().join("; "), listed.help)
     });
-    let others = sql::internal::declarations().filter_map(|declared| {
+    let others = sql::declarations().filter_map(|declared| {
         let usage = declared.usage?;
         Some(function(declared.name, usage.arguments, declared.types().join("; "), usage.summary))
     });

@@ -98,11 +98,11 @@ pub async fn run(mut arguments: Arguments) -> Result<(), Exit> {
         universe.close();
         return shown;
     }
-    let choices = arguments.clocks.choices()?;
-    if !choices.nodes.is_empty() {
+    let specs = arguments.clocks.specs()?;
+    if !specs.nodes.is_empty() {
         return Err(Exit::Usage("--clock n…: the clock of a node needs --data".into()));
     }
-    let clocks = client::Clocks::of_choices(&choices, 0, false).map_err(refused)?;
+    let clocks = client::Clocks::open(&specs, 0, false).map_err(refused)?;
     print_clocks(&arguments, || clocks.all()).await
 }
 

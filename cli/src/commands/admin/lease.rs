@@ -2,7 +2,7 @@
 
 use super::connection::Connect;
 use access::Question;
-use cluster::internal::PaceReport;
+use cluster::PaceReport;
 use meridian_command::exit::Exit;
 use proto::units;
 use std::io::{self, Write};

@@ -121,7 +121,7 @@ pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result
 }
 
 /// The keepers, and the distance from UTC as their wall clocks have it (T14).
-fn time_text(time: &cluster::internal::Overview) -> String {
+fn time_text(time: &cluster::Overview) -> String {
     let name = |node: &u32| {
         format!("n{node}{}", if time.answering.contains(node) { "" } else { " (silent)" })
     };

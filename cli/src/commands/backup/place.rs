@@ -2,7 +2,7 @@
 
 use super::refused;
 use crate::paths;
-use backup::internal::Store;
+use backup::Store;
 use clap::Args;
 use meridian_command::exit::Exit;
 use meridian_stores::{SCHEME, is_url};

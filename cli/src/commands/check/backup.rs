@@ -4,7 +4,7 @@
 use crate::commands::backup::place::{Encryption, Place};
 use crate::commands::backup::{line, refused};
 use crate::commands::restore;
-use backup::internal::{open_all, span_text};
+use backup::{open_all, span_text};
 use clap::Args;
 use meridian_command::exit::Exit;
 

@@ -95,11 +95,8 @@ async fn copy(
     // The live database must accept the statement.
     let is_strict = live.catalog().await.is_strict();
     let catalog = &catalog.clone().with_strict(is_strict);
-    let (creation, stored) = Statements::new(catalog).bare_copy(
-        table,
-        draft,
-        sql::internal::default_name(name, "", "pkey"),
-    )?;
+    let (creation, stored) =
+        Statements::new(catalog).bare_copy(table, draft, sql::default_name(name, "", "pkey"))?;
     run(live, &creation).await?;
     let names = Vec::from_iter(stored.iter().map(|at| &table.columns()[*at].name[..]));
     let (mut batch, mut bytes, mut count) = (Vec::new(), 0, 0);

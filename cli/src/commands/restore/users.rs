@@ -3,7 +3,7 @@
 use super::Arguments;
 use super::database::failed;
 use access::{Reply, Request};
-use backup::internal::Extras;
+use backup::Extras;
 use meridian_command::exit::Exit;
 use meridian_command::target::Opened;
 

@@ -2,7 +2,7 @@
 //!
 //! A line about a statement or a job can quote rows. So only the lines of known targets keep their text.
 
-use cluster::internal::ReportFiles;
+use cluster::ReportFiles;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::fmt;

@@ -10,7 +10,7 @@ use spanserver::storage::CacheLimits;
 use std::path::PathBuf;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
-use truetime::spec::{ClockChoice, ClockSpec, ClusterSpec, parse_duration};
+use truetime::spec::{ClockSpec, ClusterSpec, parse_duration};
 
 /// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,6 @@ pub struct Settings {
     pub clock: ClockSpec,
     /// It replaces `clock`.
     pub cluster_time: Option<ClusterSpec>,
-    /// The setting `span` of a clock that follows time masters (T4).
-    pub spans_masters: bool,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
     pub tls_ca: Option<PathBuf>,
@@ -87,8 +85,8 @@ impl Settings {
         let cluster_time = parser.required("clock", |text| {
             ClusterSpec::parse(text).map_err(|error| error.to_string())
         })?;
-        let choice = match cluster_time {
-            Some(_) => ClockChoice::default(),
+        let clock = match cluster_time {
+            Some(_) => ClockSpec::default(),
             None => parser.required("clock", clock)?,
         };
         let settings = Settings {
@@ -108,8 +106,7 @@ impl Settings {
             ),
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
-            clock: choice.spec,
-            spans_masters: choice.spans,
+            clock,
             cluster_time,
             tls_cert: parser.optional("tls-cert", path)?,
             tls_key: parser.optional("tls-key", path)?,
@@ -202,6 +199,12 @@ impl Settings {
             limits: placement::Limits::splitting(self.split_bytes, self.split_rate, self.grace),
             allow_faults: self.allow_faults,
             insecure: self.insecure,
+            access_log: self.access_log,
+            revoked: self.tls_crl,
+            disk_reserve: self.disk_reserve,
+            caches: self.caches,
+            cluster_time: self.cluster_time,
+            ..Config::default()
         })
     }
 }
@@ -344,7 +347,7 @@ fn zone(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-fn clock(text: &str) -> Result<ClockChoice, String> {
+fn clock(text: &str) -> Result<ClockSpec, String> {
     text.parse().map_err(|error: truetime::spec::SpecError| error.to_string())
 }
 

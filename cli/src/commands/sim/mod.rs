@@ -271,7 +271,7 @@ fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Ex
         pairs: Vec::new(),
     };
     let run = || scenario.run(seed, arguments.trace, &Mutex::default());
-    let result = match arguments.txn.map(|txn| (txn, sim::internal::only_transaction(txn, run))) {
+    let result = match arguments.txn.map(|txn| (txn, sim::only_transaction(txn, run))) {
         None => run(),
         Some((txn, (Ok(_), false))) => {
             return Err(Exit::Usage(format!(

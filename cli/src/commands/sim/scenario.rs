@@ -3,10 +3,10 @@
 use meridian_sim_sql::{Drill, Pairs, Plan};
 use parking_lot::Mutex;
 use sim::history::Violation;
-use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
 use sim::sickness;
 use sim::terms;
+use sim::{Case, shrink};
 
 /// A scenario of any crate.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,6 @@
 //! Three servers that form one universe. They run in this process, each with its own folder and
 //! port.
 
-use client::{ClockSpec, Security};
 use cluster::{Config, Init, Server};
 use proto::NodeId;
 use std::collections::BTreeSet;
@@ -48,17 +47,11 @@ impl Servers {
         Config {
             node,
             listen: "127.0.0.1:0".into(),
-            advertise: None,
             data: self.folder.path().join(format!("n{node}")),
             join: self.addresses.clone(),
             zone: format!("z{node}"),
-            clock: ClockSpec::default(),
-            security: Security::Plaintext,
-            http: None,
             init: (node == 1).then(|| Init { groups: 2, ..Init::default() }),
-            limits: Default::default(),
-            allow_faults: false,
-            insecure: false,
+            ..Config::default()
         }
     }
 

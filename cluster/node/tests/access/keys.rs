@@ -71,7 +71,7 @@ fn requests(shop: &[u8]) -> Vec<(&'static str, Operation, &'static [&'static str
             yields: false,
         })
     };
-    let lock = |what| {
+    let lock = |what: ReadSet| {
         Operation::Read(Read {
             txn,
             age,

@@ -100,17 +100,13 @@ impl Universe {
         let config = Config {
             node,
             listen: format!("127.0.0.1:{native}"),
-            advertise: None,
             data: self.folder.path().join(format!("n{node}")),
             join: vec![format!("127.0.0.1:{}", self.ports(1).native)],
             zone: format!("z{node}"),
             clock: "local".parse().expect("a clock"),
             security: self.authority.node(node),
-            http: None,
             init: (node == 1).then(|| Init { groups: 1, ..Init::default() }),
-            limits: placement::Limits::default(),
-            allow_faults: false,
-            insecure: false,
+            ..Config::default()
         };
         let options = Options {
             config,
@@ -121,16 +117,9 @@ impl Universe {
             query_memory: 256 << 20,
             query_disk: 0,
             log_slow: None,
-            caches: Default::default(),
             console: Some(format!("127.0.0.1:{console}")),
             console_hosts: vec!["console.example".into()],
             admin_password: (node == 1).then(|| Verifier::new(PASSWORD).expect("a good password")),
-            access_log: None,
-            revoked: None,
-            disk_reserve: None,
-            spans_masters: false,
-            cluster_time: None,
-            report: None,
             dropped_lines: Arc::new(|| 0),
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());

@@ -32,7 +32,6 @@ pub use sawtooth::Sawtooth;
 use super::Experiment;
 
 /// All experiments, in reading order.
-#[doc(hidden)]
 pub const ALL: &[&dyn Experiment] = &[
     &Sawtooth,
     &Masters,
@@ -53,5 +52,4 @@ pub const ALL: &[&dyn Experiment] = &[
 ];
 
 /// The experiments that take only seconds.
-#[doc(hidden)]
 pub const SHORT: &[&dyn Experiment] = ALL.split_at(ALL.len() - 1).0;

@@ -7,7 +7,7 @@ use crate::run::Outcome;
 use crate::scenario::Scenario;
 use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
-use sim::internal::Party;
+use sim::Party;
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "replicas",

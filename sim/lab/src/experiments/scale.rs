@@ -9,7 +9,7 @@ use crate::statistics::highest;
 use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use proto::{GroupId, NodeId};
-use sim::internal::Party;
+use sim::Party;
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "scale",

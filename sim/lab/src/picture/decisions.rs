@@ -2,7 +2,7 @@
 
 use super::Subject;
 use sim::history::Kind;
-use sim::internal::{Activity, Party, Phase, Recording};
+use sim::{Activity, Party, Phase, Recording};
 
 pub const HASTY: &str = "takes latest for certain";
 

@@ -9,9 +9,9 @@ mod svg;
 
 use decisions::Decision;
 use proto::TxnId;
+use sim::Party;
 use sim::history::{Actor, Kind, Operation};
-use sim::internal::Party;
-use sim::internal::{Hop, Recording, Sample};
+use sim::{Hop, Recording, Sample};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use truetime::Timestamp;
@@ -24,7 +24,6 @@ const WAIT_NS_MIN: u64 = 10_000;
 const HOPS_MAX: usize = 200;
 
 /// A transaction in a picture.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Subject {
     /// The short name, such as `T1`.

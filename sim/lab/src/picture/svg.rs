@@ -5,8 +5,8 @@ use super::{Lane, Picture, Thread};
 use crate::report::html::escape;
 use plotters::coord::ranged1d::Ranged;
 use plotters::coord::types::RangedCoordf64;
-use sim::internal::Party;
-use sim::internal::Sample;
+use sim::Party;
+use sim::Sample;
 
 const WIDTH: f64 = 920.0;
 /// The ends of the time axis.

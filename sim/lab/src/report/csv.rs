@@ -49,7 +49,6 @@ fn as_text(cell: &str) -> String {
 }
 
 /// Formats a header and lines of the same length as CSV.
-#[doc(hidden)]
 pub fn write(header: &[&str], lines: impl Iterator<Item = impl AsRef<[String]>>) -> String {
     let mut writer = Writer::from_writer(Vec::new());
     // Writing to memory cannot fail.

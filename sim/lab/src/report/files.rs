@@ -18,7 +18,6 @@ pub fn write(report: &Report, folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Like [`write()`], with a file for each picture.
-#[doc(hidden)]
 pub fn write_study(study: &Study, folder: &Path) -> io::Result<Vec<PathBuf>> {
     let report = &study.report;
     let pictures = Vec::from_iter(study.exhibits.iter().flat_map(|exhibit| &exhibit.pictures));
@@ -61,7 +60,6 @@ pub fn write_index(
 }
 
 /// Writes one file into `folder`, whole or not at all.
-#[doc(hidden)]
 pub fn write_file(folder: &Path, name: &str, bytes: impl AsRef<[u8]>) -> io::Result<PathBuf> {
     let path = folder.join(name);
     let hidden = folder.join(format!(".{name}.part"));

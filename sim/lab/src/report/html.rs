@@ -120,7 +120,6 @@ fn document(title: &str, body: &str, script: Option<String>) -> String {
 }
 
 /// The style sheet of all pages.
-#[doc(hidden)]
 pub fn style_sheet() -> String {
     format!("{STYLE}{}{}", web::TIMELINE_STYLE, palette::style_rules(SCALE))
 }
@@ -365,7 +364,6 @@ fn story(History { title, lines }: &History) -> String {
 }
 
 /// A table that scrolls if it is too wide.
-#[doc(hidden)]
 pub fn table_html(Table { title, columns, rows }: &Table) -> String {
     // A column is numeric if every cell other than a placeholder is a number.
     let says_number =

@@ -8,8 +8,8 @@ use crate::report::scenario::cell;
 use crate::report::verdicts::time;
 use crate::scenario::{Happening, MS, Ordering, Role, Scenario};
 use crate::statistics::highest;
+use sim::Activity;
 use sim::history::Anomaly;
-use sim::internal::Activity;
 use std::ops::Range;
 use truetime::Verdict;
 

@@ -3,7 +3,7 @@
 use super::{Halt, Run, node};
 use crate::scenario::{Happening, Quantity, Role};
 use futures::future::pending;
-use sim::internal::Party;
+use sim::Party;
 use sim::run::guarded;
 
 impl Run<'_> {

@@ -10,7 +10,7 @@ use crate::timeline::CLOCKS;
 use crate::timeline::{Exhibit, Fault, Moment, Timeline, Transaction, number};
 use history::{Anomaly, Cell, Cycle, Operation, Story};
 use proto::Key;
-use sim::internal::{Activity, Notebook, Party, Recording};
+use sim::{Activity, Notebook, Party, Recording};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -9,7 +9,7 @@ use super::{ClockCourse, Halt, SAMPLES, exhibit};
 use crate::Progress;
 use crate::scenario::{Role, Scenario};
 use crate::timeline::{Exhibit, Timeline};
-use sim::internal::Recording;
+use sim::Recording;
 use sim::world::stream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

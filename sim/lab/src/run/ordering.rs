@@ -18,7 +18,7 @@ use history::Anomaly;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, Selection};
 use proto::request::{ReadAt, ReadSet};
-use sim::internal::Sample;
+use sim::Sample;
 use sim::keepers::FleetClock;
 use spanserver::group::Group;
 use std::collections::BTreeSet;

@@ -7,7 +7,7 @@
 use super::Run;
 use super::journal::{Entry, Failed, Journal};
 use crate::scenario::{MS, Mix, Ordering, Quantity, Role};
-use sim::internal::{Activity, Party};
+use sim::{Activity, Party};
 use std::collections::BTreeMap;
 use std::ops::Range;
 

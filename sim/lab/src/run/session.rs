@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use history::{Cell, Ending, Kind, Operation};
 use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody, Versioned};
 use proto::{Error, GroupId, Key, TxnId, Value};
-use sim::internal::Party;
+use sim::Party;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;

@@ -2,7 +2,7 @@
 
 use super::document::{Invalid, Node, Result, Value, shortened};
 use std::ops::RangeInclusive;
-use truetime::internal::unit_nanoseconds;
+use truetime::unit_nanoseconds;
 
 /// A millisecond, in nanoseconds.
 pub const MS: i64 = 1_000_000;

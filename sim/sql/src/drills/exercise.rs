@@ -9,7 +9,7 @@ use client::TimestampBound;
 use proto::request::Outcome;
 use serde::{Deserialize, Serialize};
 use sim::history::Violation;
-use sim::internal::shorter;
+use sim::shorter;
 use sql::{Database, Error, ErrorKind, Params, ResultSet, Transaction, Value};
 use std::fmt;
 use std::sync::Arc;

@@ -82,7 +82,6 @@ impl Hosted {
 impl World {
     /// Starts cluster time on these machines, and returns their clocks. A machine without hardware
     /// gets a random oscillator. Call this before the first event.
-    #[doc(hidden)]
     pub fn keep_cluster_time(
         &mut self,
         machines: Vec<(Party, Option<Hardware>)>,
@@ -152,7 +151,6 @@ impl World {
     }
 
     /// The time against which checkers judge timestamps (T14).
-    #[doc(hidden)]
     pub fn true_ns(&self) -> u64 {
         self.keepers
             .as_ref()
@@ -280,13 +278,11 @@ impl World {
     }
 
     /// Whether the world has cluster time.
-    #[doc(hidden)]
     pub fn has_cluster_time(&self) -> bool {
         self.keepers.is_some()
     }
 
     /// What cluster time lacks for its recovery.
-    #[doc(hidden)]
     pub fn time_trouble(&self) -> Option<String> {
         self.keepers.as_ref()?.fleet().trouble()
     }

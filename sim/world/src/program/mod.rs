@@ -21,7 +21,6 @@ mod port;
 mod rows;
 
 pub use port::Port;
-#[doc(hidden)]
 pub use rows::DatabaseCatalog;
 
 use crate::history::{Checker, Story, Violation};
@@ -95,7 +94,6 @@ pub struct ProgramWorld {
 
 impl ProgramWorld {
     /// Lets small transactions take the paths of large ones (Z18). Call it first.
-    #[doc(hidden)]
     pub fn set_sizes(&mut self, sizes: txn::sizes::Sizes) {
         self.world.set_sizes(sizes);
     }
@@ -190,13 +188,11 @@ impl ProgramWorld {
     }
 
     /// Returns the world, so that the caller can disturb it.
-    #[doc(hidden)]
     pub fn world_mut(&mut self) -> &mut World {
         &mut self.world
     }
 
     /// Prints one line for each further event.
-    #[doc(hidden)]
     pub fn print_trace(&mut self) {
         self.world.print_trace();
     }
@@ -215,7 +211,6 @@ impl ProgramWorld {
     /// Checks that the program's reads and writes in these databases were strictly serializable,
     /// and explains each anomaly. The explanations show a row's version number in place of its
     /// value.
-    #[doc(hidden)]
     pub fn anomalies_in(&self, databases: &[DatabaseCatalog]) -> Vec<Story> {
         let history = self.notebook.history(&self.world, databases);
         let mut checker = Checker::default();

@@ -43,7 +43,6 @@ impl Port {
     }
 
     /// Runs `work`, unless the process dies first, after so many messages.
-    #[doc(hidden)]
     pub async fn until_death<T>(
         &self,
         messages: u32,

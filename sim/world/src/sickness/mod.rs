@@ -148,7 +148,6 @@ impl World {
 
     /// Lets a laboratory's servers compare their clocks, at the real pace (Y13). Those in `kept` have
     /// `evict=off`. Call this before the first event.
-    #[doc(hidden)]
     pub fn compare_clocks(&mut self, kept: impl Iterator<Item = NodeId>) {
         self.fall_sick(None, self.seed);
         kept.for_each(|node| self.patient(node).keeps_clock = true);

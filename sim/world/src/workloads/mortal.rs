@@ -7,7 +7,6 @@ use std::future::Future;
 
 /// How a client dies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Death {
     /// The process exits without sending anything, so the servers have to detect its death (X4,
     /// X9).

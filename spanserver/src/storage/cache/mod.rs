@@ -36,7 +36,6 @@ const OPS_AT_ONCE: usize = 256;
 
 /// The memory for the caches of an engine, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct CacheLimits {
     /// For rows. With 0, only gaps are kept (R12).
     pub rows: usize,
@@ -52,7 +51,6 @@ impl Default for CacheLimits {
 
 /// The figures of the cache of rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct CacheStats {
     /// Its memory.
     pub bytes: usize,

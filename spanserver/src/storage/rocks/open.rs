@@ -68,7 +68,6 @@ impl Rocks {
     ///
     /// # Errors
     /// The database cannot be opened at all.
-    #[doc(hidden)]
     pub fn open_remains(path: &Path) -> Result<(Rocks, u64), StorageError> {
         let synced = Mark::read(path).ok().flatten().map_or(0, |mark| mark.sequence());
         let _ = std::fs::remove_file(path.join(mark::FILE)); // a folder may have none

@@ -13,7 +13,7 @@ use proto::vectors::Query;
 use scalar::Datum;
 use scalar::functions::arrays::vectors::numbers;
 use tables::catalog::Index;
-use tables::internal::Method;
+use tables::catalog::Method;
 use tables::json::{Json, Numbers};
 use tables::vectors::{Breadth, Search};
 use tables::{Error, Result};

@@ -24,9 +24,9 @@ use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use tables::RangeRead;
 use tables::Result;
 use tables::catalog::Path;
-use tables::internal::RangeRead;
 use tables::{Error, ErrorKind};
 
 /// The number of spans in one request.

@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use proto::{Key, KeyRange, Page};
 use std::collections::BTreeMap;
 use tables::catalog::Table;
-use tables::internal::{RangeRead, fingerprint};
+use tables::{RangeRead, fingerprint};
 use tables::{Result, Row, Value};
 
 /// A table below this size is read whole. Sizes are compressed, so the read ends at twice as much.

@@ -4,8 +4,8 @@ use super::generate::NUMBERED;
 use sql::execute::{Database, Session};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::batch::is_idle;
 use tables::catalog::{Statements, Table};
-use tables::internal::is_idle;
 use tables::{Result, Value};
 
 /// The pause between two looks at unfinished work, and the number of looks.

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Bundle, Column, Object, ProtoKind, Table};
-use tables::internal::Tokenizer;
+use tables::search::Tokenizer;
 use tables::{Error, Value};
 
 /// How many `TOKENLIST` columns may lie between one and its text.

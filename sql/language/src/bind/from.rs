@@ -18,8 +18,8 @@ use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
+use tables::catalog::meant;
 use tables::catalog::{Dialect, Table, View};
-use tables::internal::meant;
 use tables::postgres::SqlState;
 use tables::{Code, Error};
 

@@ -11,7 +11,7 @@ use scalar::Type;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::Result;
-use tables::internal::{Function, Parameter};
+use tables::catalog::{Function, Parameter};
 
 impl Binder<'_> {
     /// Returns `None` if the schema has no function of this name.

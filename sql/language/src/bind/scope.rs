@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use tables::Result;
+use tables::Subject;
 use tables::catalog::Dialect;
-use tables::internal::Subject;
 use tables::{Code, Error, nearest};
 
 /// A value that a name can refer to.

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::Error;
 use tables::Result;
 use tables::catalog::Dialect::Postgres;
+use tables::catalog::Uses;
 use tables::catalog::{Object, quoted_name};
-use tables::internal::Uses;
 
 /// What the binder has found so far.
 #[derive(Default)]

@@ -7,10 +7,11 @@ use crate::bind::{self, Environment, Given, Parameters, no_system_tables};
 use crate::syntax::with_nanos;
 use scalar::Zone;
 use sqlparser::ast::SelectItem;
+use tables::catalog::meant;
 use tables::catalog::{Catalog, Table};
+use tables::change::Plan;
 use tables::change::{Change, Clauses, ColumnDefinition, CreateIndex, TableChange};
 use tables::formula::Formulas;
-use tables::internal::{Plan, meant};
 use tables::{Code, Error, Result};
 
 /// The most characters of an index's name in the name of its column.

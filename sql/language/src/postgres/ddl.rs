@@ -28,8 +28,8 @@ use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
     NewObject, TableChange,
 };
+use tables::change::{Clauses, Plan as Batch, Watched};
 use tables::formula::Formulas;
-use tables::internal::{Clauses, Plan as Batch, Watched};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 

@@ -12,7 +12,7 @@ use sqlparser::ast::{Expr, Query, TableWithJoins, With};
 use std::time::Duration;
 use tables::Type;
 use tables::change::{self, CreateTable};
-use tables::internal::{Change, Element, NewOptions};
+use tables::change::{Change, Element, NewOptions};
 use txn::client::TimestampBound;
 
 /// A parsed statement. Its names are not resolved yet.

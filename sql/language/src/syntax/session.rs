@@ -11,7 +11,6 @@ pub enum TransactionKind {
 
 /// What `BEGIN` or `SET TRANSACTION` says about a transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Characteristics {
     /// Whether it may write.
     pub kind: Option<TransactionKind>,

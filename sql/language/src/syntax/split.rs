@@ -218,7 +218,6 @@ impl Scanner {
     }
 
     /// The quote that is open, or `*` in a comment.
-    #[doc(hidden)]
     pub fn open_quote(&self) -> Option<char> {
         match self.inside {
             Inside::Nothing => None,

@@ -6,9 +6,9 @@ use proto::Key;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use tables::catalog::{Catalog, Table};
+use tables::change::Plan;
 use tables::encoding::row;
 use tables::formula::NoFormulas;
-use tables::internal::Plan;
 use tables::{Prefix, Row, Value};
 use truetime::Timestamp;
 

@@ -18,9 +18,9 @@ use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
+use tables::RangeRead;
 use tables::Result;
 use tables::Row;
-use tables::internal::RangeRead;
 use truetime::Timestamp;
 
 /// A bound query, or the search of a `DELETE` for its rows.

@@ -13,12 +13,13 @@ use futures::future::BoxFuture;
 use proto::request::Receipt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tables::catalog::Dump;
 use tables::catalog::{Catalog, Dialect};
 use tables::databases::{MAIN, Named};
-use tables::internal::{Audit, Dump, audit};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
 use tables::verify::{Verified, verify};
 use tables::write::Mutation;
+use tables::{Audit, audit};
 use tables::{Prefix, Result};
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound, TransactionOptions};
 
@@ -57,7 +58,7 @@ impl Default for Options {
 pub struct Database {
     pub(crate) client: Client,
     pub(crate) engine: Arc<Engine>,
-    #[doc(hidden)]
+    /// The catalog, with its lease.
     pub schema: Arc<Schema>,
     pub(crate) named: Named,
     pub(crate) databases: Arc<Databases>,
@@ -155,12 +156,6 @@ impl Database {
         Session::new(self.stored())
     }
 
-    /// Like [`session`](Self::session), for a borrowed database.
-    #[doc(hidden)]
-    pub fn new_session(&self) -> Session {
-        self.with_role(self.role.as_deref()).session()
-    }
-
     /// The transaction-layer client.
     pub fn client(&self) -> &Client {
         &self.client
@@ -185,19 +180,6 @@ impl Database {
     /// query progress.
     pub fn rows_read(&self) -> u64 {
         self.engine.rows_read()
-    }
-
-    /// From now on, only `ANALYZE` samples the universe's tables in this process. A test can then
-    /// count requests, and rely on its plans.
-    #[doc(hidden)]
-    pub fn fix_samples(&self) {
-        self.engine.activity.samples.is_fixed.store(true, std::sync::atomic::Ordering::Relaxed);
-    }
-
-    /// The number of rows that statements in this process have changed, also without a commit.
-    #[doc(hidden)]
-    pub fn rows_changed(&self) -> u64 {
-        self.engine.rows_changed.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     /// The number of values that `::` has made NULL in this process, since the first call.
@@ -347,29 +329,6 @@ impl Database {
         self.schema.expire().await
     }
 
-    /// Prepares the statements that recreate the schema of a snapshot, with its sequences' counters.
-    ///
-    /// # Errors
-    /// The catalog or the counters cannot be read.
-    #[doc(hidden)]
-    pub async fn dump(&self, snapshot: &ReadOnlyTransaction) -> Result<Dump> {
-        let mut dump = Dump::new(&*snapshot.current_catalog().await?, self.schema.formulas())?;
-        dump.counters = snapshot.statements(&dump.catalog).await?.counters;
-        Ok(dump)
-    }
-
-    /// Compares all rows, views and functions with the schema, at one timestamp.
-    ///
-    /// # Errors
-    /// A read failed.
-    #[doc(hidden)]
-    pub async fn audit(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<Audit> {
-        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
-        let catalog = self.schema.fresh_at(&snapshot).await?;
-        let audited = Box::pin(audit(&snapshot, &catalog, self.schema.formulas(), on_progress));
-        self.client.pinned_while(snapshot.timestamp(), audited).await?
-    }
-
     async fn verify_at(
         &self,
         snapshot: &Snapshot,
@@ -427,5 +386,45 @@ impl Database {
             presence: None,
             request_tag: None,
         }
+    }
+}
+
+#[doc(hidden)]
+impl Database {
+    /// Like [`session`](Self::session), for a borrowed database.
+    pub fn new_session(&self) -> Session {
+        self.with_role(self.role.as_deref()).session()
+    }
+
+    /// From now on, only `ANALYZE` samples the universe's tables in this process. A test can then
+    /// count requests, and rely on its plans.
+    pub fn fix_samples(&self) {
+        self.engine.activity.samples.is_fixed.store(true, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// The number of rows that statements in this process have changed, also without a commit.
+    pub fn rows_changed(&self) -> u64 {
+        self.engine.rows_changed.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
+    /// Prepares the statements that recreate the schema of a snapshot, with its sequences' counters.
+    ///
+    /// # Errors
+    /// The catalog or the counters cannot be read.
+    pub async fn dump(&self, snapshot: &ReadOnlyTransaction) -> Result<Dump> {
+        let mut dump = Dump::new(&*snapshot.current_catalog().await?, self.schema.formulas())?;
+        dump.counters = snapshot.statements(&dump.catalog).await?.counters;
+        Ok(dump)
+    }
+
+    /// Compares all rows, views and functions with the schema, at one timestamp.
+    ///
+    /// # Errors
+    /// A read failed.
+    pub async fn audit(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<Audit> {
+        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
+        let catalog = self.schema.fresh_at(&snapshot).await?;
+        let audited = Box::pin(audit(&snapshot, &catalog, self.schema.formulas(), on_progress));
+        self.client.pinned_while(snapshot.timestamp(), audited).await?
     }
 }

@@ -14,10 +14,10 @@ use proto::request::Receipt;
 use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::batch::{Start, run_once};
 use tables::catalog::{Catalog, Dialect, Switch};
 use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
-use tables::internal::{Start, run_once};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
 use tables::{Error, Prefix, Result};
 use truetime::Timestamp;
@@ -53,37 +53,6 @@ impl Databases {
     pub fn simulated(client: Client) -> Arc<Databases> {
         let engine = SharedEngine::simulated(client.clone());
         Databases::with(client, Options::shared(), None, Arc::new(engine))
-    }
-
-    /// Returns the same databases for another client, which is the only one in use. Nothing but the
-    /// query engine is shared.
-    #[doc(hidden)]
-    pub fn of_client(&self, client: Client) -> Arc<Databases> {
-        Databases::with(client, Options::default(), None, self.engine.clone())
-    }
-
-    /// The memory that the queries of all databases share.
-    #[doc(hidden)]
-    pub fn query_memory(&self) -> &Arc<Memory> {
-        &self.engine.memory
-    }
-
-    /// Logs each statement that takes so long, without its literals. Only the first call has an effect.
-    #[doc(hidden)]
-    pub fn log_slow_statements(&self, limit: std::time::Duration) {
-        self.engine.get().iter().for_each(|engine| _ = engine.activity.slow.set(limit));
-    }
-
-    /// Lets queries force a `NULL_FILTERED` index that may lack rows. Call it before the first one.
-    #[doc(hidden)]
-    pub fn skip_null_filtered_index_check(&self) -> Result<()> {
-        self.engine.get()?.skips_index_check.store(true, std::sync::atomic::Ordering::Relaxed);
-        Ok(())
-    }
-
-    #[doc(hidden)]
-    pub fn client(&self) -> &Client {
-        &self.client
     }
 
     fn with(
@@ -177,29 +146,6 @@ impl Databases {
         Box::pin(async move {
             self.create_from(name, Dialect::GoogleSql, time_zone, &ddl::parse_all(statements)?)
                 .await
-        })
-    }
-
-    /// Like [`create_in`](Self::create_in), for parsed statements.
-    #[doc(hidden)]
-    pub fn create_from<'a>(
-        self: &'a Arc<Self>,
-        name: &'a str,
-        dialect: Dialect,
-        time_zone: &'a str,
-        statements: &'a [Ddl],
-    ) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(async move {
-            Zone::find(time_zone)?;
-            let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
-            let changes = ddl::changes(
-                &zoned.collect::<Vec<Ddl>>(),
-                Catalog::empty(dialect).into(),
-                &*self.engine,
-            )?;
-            let (named, schema) =
-                self.known.create_in(name, dialect, Some(time_zone), &changes).await?;
-            self.database(named, schema)
         })
     }
 
@@ -302,12 +248,6 @@ impl Databases {
         self.known.adopt(at).await
     }
 
-    /// The databases without their sessions, for a restore.
-    #[doc(hidden)]
-    pub fn stored(&self) -> &tables::databases::Databases {
-        &self.known
-    }
-
     /// Returns the prefix of the database that a statement names.
     ///
     /// As long as `main` is the only database, any name refers to `main`. This lets Cloud Spanner
@@ -365,9 +305,64 @@ impl Databases {
     }
 }
 
+#[doc(hidden)]
+impl Databases {
+    /// Returns the same databases for another client, which is the only one in use. Nothing but the
+    /// query engine is shared.
+    pub fn of_client(&self, client: Client) -> Arc<Databases> {
+        Databases::with(client, Options::default(), None, self.engine.clone())
+    }
+
+    /// The memory that the queries of all databases share.
+    pub fn query_memory(&self) -> &Arc<Memory> {
+        &self.engine.memory
+    }
+
+    /// Logs each statement that takes so long, without its literals. Only the first call has an effect.
+    pub fn log_slow_statements(&self, limit: std::time::Duration) {
+        self.engine.get().iter().for_each(|engine| _ = engine.activity.slow.set(limit));
+    }
+
+    /// Lets queries force a `NULL_FILTERED` index that may lack rows. Call it before the first one.
+    pub fn skip_null_filtered_index_check(&self) -> Result<()> {
+        self.engine.get()?.skips_index_check.store(true, std::sync::atomic::Ordering::Relaxed);
+        Ok(())
+    }
+
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Like [`create_in`](Self::create_in), for parsed statements.
+    pub fn create_from<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+        dialect: Dialect,
+        time_zone: &'a str,
+        statements: &'a [Ddl],
+    ) -> BoxFuture<'a, Result<Arc<Database>>> {
+        Box::pin(async move {
+            Zone::find(time_zone)?;
+            let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
+            let changes = ddl::changes(
+                &zoned.collect::<Vec<Ddl>>(),
+                Catalog::empty(dialect).into(),
+                &*self.engine,
+            )?;
+            let (named, schema) =
+                self.known.create_in(name, dialect, Some(time_zone), &changes).await?;
+            self.database(named, schema)
+        })
+    }
+
+    /// The databases without their sessions, for a restore.
+    pub fn stored(&self) -> &tables::databases::Databases {
+        &self.known
+    }
+}
+
 /// Runs schema statements as a batch with a name, or returns the result of the batch that has this
 /// name. Also returns the commit timestamp of each change that has taken effect.
-#[doc(hidden)]
 pub async fn run_batch_once(
     database: &Database,
     name: &str,
@@ -388,7 +383,6 @@ pub async fn run_batch_once(
 }
 
 /// Like [`run_batch_once`], but fails if no batch has this name. None can then begin.
-#[doc(hidden)]
 pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<()>) {
     run_once(&database.schema, name, Start::Never).await
 }

@@ -12,8 +12,8 @@ use tables::Error;
 use tables::Result;
 use tables::catalog::{Catalog, Dialect};
 use tables::change::Change::{AlterBundle, CreateBundle};
+use tables::change::{Change, Plan};
 use tables::formula::Formulas;
-use tables::internal::{Change, Plan};
 
 /// A statement of such a request.
 #[derive(Clone)]

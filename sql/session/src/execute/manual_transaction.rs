@@ -49,12 +49,6 @@ impl Database {
 }
 
 impl ReadOnlyTransaction {
-    /// Chooses the replicas for all further reads.
-    #[doc(hidden)]
-    pub fn direct(&self, direction: txn::client::Direction) {
-        self.snapshot.direct(direction);
-    }
-
     /// Returns a tagged handle to the same transaction. `SPANNER_SYS.OLDEST_ACTIVE_QUERIES` shows
     /// the tag for each query that runs through this handle.
     #[must_use]
@@ -63,24 +57,15 @@ impl ReadOnlyTransaction {
     }
 }
 
+#[doc(hidden)]
+impl ReadOnlyTransaction {
+    /// Chooses the replicas for all further reads.
+    pub fn direct(&self, direction: txn::client::Direction) {
+        self.snapshot.direct(direction);
+    }
+}
+
 impl Transaction {
-    /// Lists the transaction as a session of the Cloud Spanner API.
-    #[doc(hidden)]
-    pub fn attend(&mut self, database: &Database) {
-        let presence = self.presence.insert(database.attend(Interface::Spanner));
-        presence.add_attempt(&self.txn);
-        presence.rest(Doing::InTransaction);
-    }
-
-    /// Fails if somebody has ended that session.
-    ///
-    /// # Errors
-    /// `Cancelled`.
-    #[doc(hidden)]
-    pub fn check_wanted(&self) -> Result<()> {
-        self.presence.as_ref().map_or(Ok(()), |presence| presence.check())
-    }
-
     /// Sets the tag that `SPANNER_SYS.ACTIVE_TRANSACTIONS` shows for the transaction.
     pub fn set_tag(&self, tag: &str) {
         self.active.set_tag(tag);
@@ -148,60 +133,6 @@ impl Transaction {
         }
     }
 
-    /// Returns a catalog that the transaction may use, and that has these tables.
-    ///
-    /// # Errors
-    /// `UnknownTable`.
-    #[doc(hidden)]
-    pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
-        let mut catalog = self.enter().await?.catalog().clone();
-        for name in tables {
-            while let Some(error) = catalog.table(name).err() {
-                catalog = Box::pin(self.newer(&catalog, error)).await?;
-            }
-        }
-        Ok(catalog)
-    }
-
-    /// Begins a batch of changes under a catalog from [`catalog_with`](Self::catalog_with). After
-    /// an error, the caller must roll the transaction back.
-    #[doc(hidden)]
-    pub fn writer<'t>(&'t self, catalog: &'t Catalog) -> Writer<'t> {
-        Writer::new(&self.txn, catalog).with(self.pin().schema()).deferring(self.deferred.as_ref())
-    }
-
-    /// Returns a handle for queries that see only the first `count` writes of the transaction.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn as_of(&self, count: usize) -> Transaction {
-        Transaction { txn: self.txn.as_of(count), ..self.clone() }
-    }
-
-    /// Returns a task that runs until the transaction ends. Once a schema change has made the
-    /// commit impossible, the task gives up the locks, so that they delay no job of the change.
-    #[doc(hidden)]
-    pub fn yield_to_schema_changes(&self) -> BoxFuture<'static, ()> {
-        let txn = self.txn.clone();
-        let pins = self.pins.clone();
-        Box::pin(async move {
-            let mut pause = SCHEMA_CHECK_EVERY;
-            while !txn.has_ended() {
-                if let Some(used) = pins.used.get()
-                    && used
-                        .last()
-                        .pin
-                        .follow(&txn)
-                        .await
-                        .is_err_and(|error| error.kind() == ErrorKind::Aborted)
-                {
-                    txn.give_up_locks();
-                    pause = GIVE_UP_AGAIN;
-                }
-                pins.begun.schema().client().pause(pause).await;
-            }
-        })
-    }
-
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
     pub fn rows_within(
         &self,
@@ -230,6 +161,74 @@ impl Transaction {
         let txn = self.txn.as_of(self.txn.visible_writes()).claiming(claim).viewing();
         let reader = Reader::ReadWrite(txn, LockMode::Shared);
         TableRows::within(reader, table.clone(), index, spans)
+    }
+}
+
+#[doc(hidden)]
+impl Transaction {
+    /// Lists the transaction as a session of the Cloud Spanner API.
+    pub fn attend(&mut self, database: &Database) {
+        let presence = self.presence.insert(database.attend(Interface::Spanner));
+        presence.add_attempt(&self.txn);
+        presence.rest(Doing::InTransaction);
+    }
+
+    /// Fails if somebody has ended that session.
+    ///
+    /// # Errors
+    /// `Cancelled`.
+    pub fn check_wanted(&self) -> Result<()> {
+        self.presence.as_ref().map_or(Ok(()), |presence| presence.check())
+    }
+
+    /// Returns a catalog that the transaction may use, and that has these tables.
+    ///
+    /// # Errors
+    /// `UnknownTable`.
+    pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
+        let mut catalog = self.enter().await?.catalog().clone();
+        for name in tables {
+            while let Some(error) = catalog.table(name).err() {
+                catalog = Box::pin(self.newer(&catalog, error)).await?;
+            }
+        }
+        Ok(catalog)
+    }
+
+    /// Begins a batch of changes under a catalog from [`catalog_with`](Self::catalog_with). After
+    /// an error, the caller must roll the transaction back.
+    pub fn writer<'t>(&'t self, catalog: &'t Catalog) -> Writer<'t> {
+        Writer::new(&self.txn, catalog).with(self.pin().schema()).deferring(self.deferred.as_ref())
+    }
+
+    /// Returns a handle for queries that see only the first `count` writes of the transaction.
+    #[must_use]
+    pub fn as_of(&self, count: usize) -> Transaction {
+        Transaction { txn: self.txn.as_of(count), ..self.clone() }
+    }
+
+    /// Returns a task that runs until the transaction ends. Once a schema change has made the
+    /// commit impossible, the task gives up the locks, so that they delay no job of the change.
+    pub fn yield_to_schema_changes(&self) -> BoxFuture<'static, ()> {
+        let txn = self.txn.clone();
+        let pins = self.pins.clone();
+        Box::pin(async move {
+            let mut pause = SCHEMA_CHECK_EVERY;
+            while !txn.has_ended() {
+                if let Some(used) = pins.used.get()
+                    && used
+                        .last()
+                        .pin
+                        .follow(&txn)
+                        .await
+                        .is_err_and(|error| error.kind() == ErrorKind::Aborted)
+                {
+                    txn.give_up_locks();
+                    pause = GIVE_UP_AGAIN;
+                }
+                pins.begun.schema().client().pause(pause).await;
+            }
+        })
     }
 }
 

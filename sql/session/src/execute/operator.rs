@@ -87,9 +87,9 @@ impl Databases {
     }
 }
 
+#[doc(hidden)]
 impl Database {
     /// Records who has changed the schema, and when. The change is made, so a failure is only logged.
-    #[doc(hidden)]
     pub async fn note_schema_change(&self, at: Timestamp, text: String) {
         if self.databases.users.lock().is_none() {
             return; // nobody could read the record

@@ -74,9 +74,11 @@ impl Database {
             table.column(&name.text).is_ok_and(|at| table.key_places()[at].is_some())
         }))
     }
+}
 
+#[doc(hidden)]
+impl Database {
     /// See [`execute_partitioned`](Self::execute_partitioned).
-    #[doc(hidden)]
     pub fn run_partitioned<'a>(
         &'a self,
         parsed: &'a Parsed,
@@ -86,7 +88,6 @@ impl Database {
     }
 
     /// Like [`run_partitioned`](Self::run_partitioned), perhaps excluded from change streams.
-    #[doc(hidden)]
     pub fn run_partitioned_as<'a>(
         &'a self,
         parsed: &'a Parsed,

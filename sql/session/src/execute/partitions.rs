@@ -9,7 +9,7 @@ use proto::{Key, KeyRange};
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
-use tables::internal::marks;
+use tables::read::marks;
 
 /// A range with fewer parts by its files is small enough to count its rows.
 const FEW: usize = 16;

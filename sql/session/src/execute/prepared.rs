@@ -108,16 +108,17 @@ impl Database {
         let params: Params = parameters.iter().map(value).collect();
         self.result_columns(&parsed.typed(parameters, &params), &params).await
     }
+}
 
+#[doc(hidden)]
+impl Database {
     /// Parses a statement, or returns it from the cache.
-    #[doc(hidden)]
     pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
         self.engine.parse(sql, self.dialect())
     }
 
     /// Like [`parse`](Self::parse), for the Cloud Spanner API. A new text first leaves the
     /// thread of its connection (Q11).
-    #[doc(hidden)]
     pub async fn parse_for_server(&self, sql: &str) -> Result<Arc<Parsed>> {
         let grammar = match self.dialect() {
             Dialect::GoogleSql => Grammar::GoogleSql,
@@ -131,7 +132,6 @@ impl Database {
     }
 
     /// Leaves the thread of a connection, unless short plans for these values are kept (Q11).
-    #[doc(hidden)]
     pub async fn leave_unless_short(&self, parsed: &Parsed, params: &Params) {
         if !parsed.is_short(&self.schema.last(), params) {
             leave_connection().await;
@@ -140,7 +140,6 @@ impl Database {
 
     /// Returns a statement's parameters, with the types that their places imply beside the
     /// `declared` ones.
-    #[doc(hidden)]
     pub fn infer_parameters<'a>(
         &'a self,
         parsed: &'a Parsed,
@@ -167,7 +166,6 @@ impl Database {
     }
 
     /// Returns the result columns of a query or DML statement for these values.
-    #[doc(hidden)]
     pub fn result_columns<'a>(
         &'a self,
         parsed: &'a Parsed,
@@ -203,12 +201,6 @@ impl Session {
 }
 
 impl Transaction {
-    /// Parses a statement, or returns it from the cache.
-    #[doc(hidden)]
-    pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        self.engine.parse(sql, self.pins.begun.catalog().dialect)
-    }
-
     /// Runs a prepared query or DML statement. If it fails, its writes are undone.
     ///
     /// # Errors
@@ -225,13 +217,15 @@ impl Transaction {
     }
 }
 
-impl ReadOnlyTransaction {
+#[doc(hidden)]
+impl Transaction {
     /// Parses a statement, or returns it from the cache.
-    #[doc(hidden)]
     pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        self.engine.parse(sql, self.catalog().dialect)
+        self.engine.parse(sql, self.pins.begun.catalog().dialect)
     }
+}
 
+impl ReadOnlyTransaction {
     /// Runs a prepared query.
     ///
     /// # Errors
@@ -245,6 +239,14 @@ impl ReadOnlyTransaction {
             let (parsed, params) = statement.with_arguments(params)?;
             self.run_parsed(&parsed, &params).await
         })
+    }
+}
+
+#[doc(hidden)]
+impl ReadOnlyTransaction {
+    /// Parses a statement, or returns it from the cache.
+    pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
+        self.engine.parse(sql, self.catalog().dialect)
     }
 }
 

@@ -7,15 +7,15 @@ use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
 use tables::Result;
 use tables::catalog::quoted_name;
-use tables::internal::{Change, Plan};
+use tables::change::{Change, Plan};
 
+#[doc(hidden)]
 impl Database {
     /// Does nothing unless the statement has a [judge](Parsed::with_judge), and defines a view or
     /// expressions of a table.
     ///
     /// # Errors
     /// The judge's verdict. The statement reports all other faults when it runs.
-    #[doc(hidden)]
     pub async fn judge_definition(&self, parsed: &Parsed) -> Result<()> {
         let Some(quotes) = &parsed.quotes else { return Ok(()) };
         let Some(change) = parsed.schema_change() else { return Ok(()) };

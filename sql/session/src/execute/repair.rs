@@ -6,15 +6,15 @@ use tables::catalog::{Catalog, Table};
 use tables::{Result, Value, verify};
 use txn::client::TimestampBound;
 
+#[doc(hidden)]
 impl Database {
     /// Advances ids and sequences past the rows, and rebuilds all indexes. Returns a sentence for each
     /// change, and for each rule with broken references. No other client may write meanwhile.
     ///
     /// # Errors
     /// A read or a write has failed.
-    #[doc(hidden)]
     pub async fn repair(&self) -> Result<Vec<String>> {
-        let mut findings = tables::internal::advance_catalog(&self.schema).await?;
+        let mut findings = tables::advance_catalog(&self.schema).await?;
         let catalog = self.schema.fresh_at(&self.client.snapshot(TimestampBound::Strong)?).await?;
 
         for table in catalog.tables() {

@@ -18,25 +18,10 @@ use proto::plant::has_fault;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::PUBLIC;
-use tables::internal::{ALL_READER, ROLE_SEPARATOR};
+use tables::catalog::{ALL_READER, ROLE_SEPARATOR};
 use tables::{Error, ErrorKind, Prefix};
 
 impl Database {
-    /// Returns a handle whose sessions and transactions have only the rights of a user.
-    ///
-    /// # Errors
-    /// The catalog cannot be read.
-    #[doc(hidden)]
-    pub fn as_user<'a>(&'a self, user: &'a Arc<Account>) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(async move {
-            let role = self.roles_of(user).await?.map(Arc::from);
-            let name = Some(user.user.name.clone());
-            let caller =
-                Arc::new(crate::query::Caller { database: self.name().into(), user: name });
-            Ok(Arc::new(Database { role, user: Some(user.clone()), caller, ..self.copy() }))
-        })
-    }
-
     /// The list of a user's roles, or `None` if the user needs no role.
     async fn roles_of(&self, user: &Account) -> Result<Option<String>> {
         let database = id_of(self.prefix());
@@ -85,11 +70,62 @@ impl Database {
         Ok(self.with_role(Some(role)))
     }
 
+    /// Rejects statements that need full privileges if the session has a role.
+    fn check_role(&self, statement: &Ast) -> Result<()> {
+        let Some(role) = &self.role else { return Ok(()) };
+        let is_allowed = match statement {
+            Ast::Query(_)
+            | Ast::Explain { .. }
+            | Ast::ExplainChange { .. }
+            | Ast::Dml(..)
+            | Ast::Partitioned(_)
+            | Ast::Session(_) => true,
+            Ast::Postgres(command) => !matches!(
+                **command,
+                Command::Truncate { restarts: true, .. }
+                    | Command::Ddl(_)
+                    | Command::CreateDatabase(_)
+                    | Command::SetForDatabase { .. }
+            ),
+            Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
+                role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)
+            }
+            _ => false,
+        };
+        match &self.user {
+            _ if is_allowed => Ok(()),
+            Some(user) if !user.has(Level::Owner, id_of(self.prefix())) => {
+                Err(denied(&user.lacks("OWNER on the database")))
+            }
+            _ => {
+                let message = format!("role `{role}` can only run queries and changes of rows");
+                Err(Error::new(ErrorKind::PermissionDenied, message)
+                    .with_hint("run other statements in a session without a role"))
+            }
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Database {
+    /// Returns a handle whose sessions and transactions have only the rights of a user.
+    ///
+    /// # Errors
+    /// The catalog cannot be read.
+    pub fn as_user<'a>(&'a self, user: &'a Arc<Account>) -> BoxFuture<'a, Result<Arc<Database>>> {
+        Box::pin(async move {
+            let role = self.roles_of(user).await?.map(Arc::from);
+            let name = Some(user.user.name.clone());
+            let caller =
+                Arc::new(crate::query::Caller { database: self.name().into(), user: name });
+            Ok(Arc::new(Database { role, user: Some(user.clone()), caller, ..self.copy() }))
+        })
+    }
+
     /// Checks that the handle's user has some right in the database.
     ///
     /// # Errors
     /// `PermissionDenied`.
-    #[doc(hidden)]
     pub fn check_entry(&self) -> Result<()> {
         match (&self.user, self.role.as_deref()) {
             (Some(user), Some("")) => {
@@ -101,7 +137,6 @@ impl Database {
     }
 
     /// The id of the handle's user, and its roles.
-    #[doc(hidden)]
     pub fn acts_as(&self) -> Option<(u64, Option<&str>)> {
         self.user.as_ref().map(|account| (account.user.id, self.role.as_deref()))
     }
@@ -111,7 +146,6 @@ impl Database {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    #[doc(hidden)]
     pub async fn check_rights(&self, parsed: &Parsed) -> Result<()> {
         let statement = parsed.statement();
         let Some(user) = &self.user else { return self.check_role(statement) };
@@ -156,41 +190,6 @@ impl Database {
         }
         self.check_entry()?;
         self.check_role(statement)
-    }
-
-    /// Rejects statements that need full privileges if the session has a role.
-    fn check_role(&self, statement: &Ast) -> Result<()> {
-        let Some(role) = &self.role else { return Ok(()) };
-        let is_allowed = match statement {
-            Ast::Query(_)
-            | Ast::Explain { .. }
-            | Ast::ExplainChange { .. }
-            | Ast::Dml(..)
-            | Ast::Partitioned(_)
-            | Ast::Session(_) => true,
-            Ast::Postgres(command) => !matches!(
-                **command,
-                Command::Truncate { restarts: true, .. }
-                    | Command::Ddl(_)
-                    | Command::CreateDatabase(_)
-                    | Command::SetForDatabase { .. }
-            ),
-            Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
-                role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)
-            }
-            _ => false,
-        };
-        match &self.user {
-            _ if is_allowed => Ok(()),
-            Some(user) if !user.has(Level::Owner, id_of(self.prefix())) => {
-                Err(denied(&user.lacks("OWNER on the database")))
-            }
-            _ => {
-                let message = format!("role `{role}` can only run queries and changes of rows");
-                Err(Error::new(ErrorKind::PermissionDenied, message)
-                    .with_hint("run other statements in a session without a role"))
-            }
-        }
     }
 }
 

@@ -114,7 +114,6 @@ pub struct Session {
     /// `STATEMENT_TIMEOUT`.
     timeout: Option<Duration>,
     /// How statements are planned. Only the checker changes this.
-    #[doc(hidden)]
     pub settings: Settings,
 }
 
@@ -163,21 +162,6 @@ impl Session {
         self.watcher = watcher;
     }
 
-    /// Runs a statement of any kind.
-    #[doc(hidden)]
-    pub fn run_parsed<'a>(
-        &'a mut self,
-        parsed: &'a Parsed,
-        params: &'a Params,
-    ) -> BoxFuture<'a, Result<ResultSet>> {
-        Box::pin(async move {
-            let is_varied = self.settings != Settings::default();
-            let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
-            let parsed = varied.as_deref().unwrap_or(parsed);
-            self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
-        })
-    }
-
     /// Whether a transaction is open. A failed transaction counts as open until `ROLLBACK`.
     pub fn in_transaction(&self) -> bool {
         !matches!(self.state, State::Idle)
@@ -186,12 +170,6 @@ impl Session {
     /// Whether the open transaction was aborted and is waiting for `ROLLBACK`.
     pub fn is_failed(&self) -> bool {
         matches!(self.state, State::Failed(_))
-    }
-
-    /// The value of `READ_ONLY_STALENESS`, or `None` if it is `STRONG`.
-    #[doc(hidden)]
-    pub fn staleness(&self) -> Option<String> {
-        (self.staleness != TimestampBound::Strong).then(|| staleness_text(self.staleness))
     }
 
     /// The receipt of the session's last commit.
@@ -363,6 +341,28 @@ impl Session {
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
         Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl Session {
+    /// Runs a statement of any kind.
+    pub fn run_parsed<'a>(
+        &'a mut self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            let is_varied = self.settings != Settings::default();
+            let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
+            let parsed = varied.as_deref().unwrap_or(parsed);
+            self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
+        })
+    }
+
+    /// The value of `READ_ONLY_STALENESS`, or `None` if it is `STRONG`.
+    pub fn staleness(&self) -> Option<String> {
+        (self.staleness != TimestampBound::Strong).then(|| staleness_text(self.staleness))
     }
 }
 

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use tables::Result;
 use tables::catalog::Switch;
 use tables::catalog::{Catalog, Dialect, Table};
+use tables::change::Plan;
 use tables::formula::Formulas;
-use tables::internal::Plan;
 use tables::write::Cells;
 
 /// What a transaction remembers of its statements, for strict mode and the statistics of a commit.
@@ -42,16 +42,15 @@ pub(super) fn check_postgres(parsed: &Parsed, catalog: &Catalog) -> Result<()> {
     stack::parsing(|| language::postgres::strict::check_ddl(ddl, &postgres.facts, catalog))
 }
 
+#[doc(hidden)]
 impl Databases {
     /// Puts all databases into strict mode, for this process only.
-    #[doc(hidden)]
     pub fn make_strict(&self) -> Result<()> {
         self.engine.get()?.make_strict();
         Ok(())
     }
 
     /// Whether a new database with these statements is in strict mode.
-    #[doc(hidden)]
     pub fn is_strict_with(&self, statements: &[Ddl]) -> bool {
         let sets_option = |ddl: &Ddl| {
             let ast = ddl.parsed().statement();
@@ -69,7 +68,6 @@ impl Databases {
     }
 
     /// Examines the statements of a new database, up to the first that is invalid in both modes.
-    #[doc(hidden)]
     pub fn check_strictly(&self, statements: &[Ddl]) -> Result<()> {
         let is_postgres = statements.iter().any(|ddl| ddl.parsed().postgres.is_some());
         let dialect = if is_postgres { Dialect::Postgres } else { Dialect::GoogleSql };
@@ -98,37 +96,26 @@ impl Databases {
 }
 
 impl Database {
-    /// Whether the database is in strict mode.
-    #[doc(hidden)]
-    pub fn is_strict(&self) -> bool {
-        self.engine.is_strict(&self.schema.last())
-    }
-
-    /// Whether the database is in strict mode, and has GoogleSQL.
-    #[doc(hidden)]
-    pub fn is_strict_googlesql(&self) -> bool {
-        self.is_strict() && self.dialect() == Dialect::GoogleSql
-    }
-
     /// Whether a transaction may have DDL. Cloud Spanner refuses that.
     pub(crate) fn has_atomic_ddl(&self) -> bool {
         !self.is_strict()
     }
 }
 
-impl Transaction {
-    /// Whether the transaction is in strict mode.
-    #[doc(hidden)]
+#[doc(hidden)]
+impl Database {
+    /// Whether the database is in strict mode.
     pub fn is_strict(&self) -> bool {
-        self.engine.is_strict(self.catalog())
+        self.engine.is_strict(&self.schema.last())
     }
 
-    /// The mutations of the transaction's statements, as Cloud Spanner counts them.
-    #[doc(hidden)]
-    pub fn mutations(&self) -> usize {
-        self.ledger.lock().mutations
+    /// Whether the database is in strict mode, and has GoogleSQL.
+    pub fn is_strict_googlesql(&self) -> bool {
+        self.is_strict() && self.dialect() == Dialect::GoogleSql
     }
+}
 
+impl Transaction {
     /// Refuses what Cloud Spanner cannot read in a read-write transaction.
     pub(super) fn check_reads(&self, statement: Statement<'_>) -> Result<()> {
         if !matches!(statement.parsed.statement(), Ast::Query(_) | Ast::Dml(..)) {
@@ -187,6 +174,19 @@ impl Transaction {
         }
         self.ledger.lock().mutations += more;
         Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl Transaction {
+    /// Whether the transaction is in strict mode.
+    pub fn is_strict(&self) -> bool {
+        self.engine.is_strict(self.catalog())
+    }
+
+    /// The mutations of the transaction's statements, as Cloud Spanner counts them.
+    pub fn mutations(&self) -> usize {
+        self.ledger.lock().mutations
     }
 }
 

@@ -50,12 +50,6 @@ impl Database {
         Arc::new(Database { temporary, ..self.copy() })
     }
 
-    /// Returns a handle without the temporary tables of a session.
-    #[doc(hidden)]
-    pub fn stored(self: &Arc<Self>) -> Arc<Database> {
-        if self.temporary.is_some() { self.with_temporary(None) } else { self.clone() }
-    }
-
     /// The temporary tables, if there are any.
     pub(crate) fn temporary_tables(&self) -> Option<Arc<TemporaryTables>> {
         Some(self.temporary.as_ref()?.tables()).filter(|tables| !tables.is_empty())
@@ -67,5 +61,13 @@ impl Database {
             Some(tables) => tables.over(&stored),
             None => Ok(stored),
         }
+    }
+}
+
+#[doc(hidden)]
+impl Database {
+    /// Returns a handle without the temporary tables of a session.
+    pub fn stored(self: &Arc<Self>) -> Arc<Database> {
+        if self.temporary.is_some() { self.with_temporary(None) } else { self.clone() }
     }
 }

@@ -165,28 +165,6 @@ impl Transaction {
         self.write(Writes::Mutations(mutations), None)
     }
 
-    /// Like [`buffer_all`](Self::buffer_all), for inserts into one table.
-    #[doc(hidden)]
-    pub fn insert_rows<'a>(
-        &'a self,
-        table: &'a str,
-        runs: &'a [NewRows<'a>],
-    ) -> BoxFuture<'a, Result<()>> {
-        self.txn.keep_whole(); // the replicas then load the rows as files (I1)
-        self.write(Writes::Rows { table, runs }, None)
-    }
-
-    /// Like [`insert_rows`](Self::insert_rows), for encoded rows in the order of their keys.
-    #[doc(hidden)]
-    pub fn insert_encoded<'a>(
-        &'a self,
-        encoder: &'a RowEncoder,
-        rows: &'a [EncodedRow],
-    ) -> BoxFuture<'a, Result<()>> {
-        self.txn.keep_whole();
-        self.write(Writes::Encoded(encoder, rows), None)
-    }
-
     pub(crate) fn write<'a>(
         &'a self,
         writes: Writes<'a>,
@@ -244,23 +222,6 @@ impl Transaction {
                     Err(error) => return Err(self.reported(error).await),
                 };
             }
-        })
-    }
-
-    /// Runs a query or DML statement.
-    #[doc(hidden)]
-    pub fn run_parsed<'a>(
-        &'a self,
-        parsed: &'a Parsed,
-        params: &'a Params,
-    ) -> BoxFuture<'a, Result<ResultSet>> {
-        Box::pin(async move {
-            if !parsed.is_repeatable() {
-                return Err(
-                    parsed.refusal("a transaction accepts only SELECT, INSERT, UPDATE and DELETE")
-                );
-            }
-            self.run_any(parsed, params).await
         })
     }
 
@@ -329,27 +290,11 @@ impl Transaction {
         })
     }
 
-    /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it
-    /// before the first statement.
-    #[doc(hidden)]
-    pub fn ask_for_repeatable_read(&self) {
-        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
-            self.txn.isolate();
-        }
-    }
-
     /// The same for a connection to the PostgreSQL port, whose statements lock their writes (G49).
     pub(super) fn ask_for_eager_snapshot(&self) {
         if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
             self.txn.isolate_eagerly();
         }
-    }
-
-    /// Makes changes lock all that they read, and abort if it is newer than the snapshot, as in
-    /// Cloud Spanner. Call it after [`ask_for_repeatable_read`](Self::ask_for_repeatable_read).
-    #[doc(hidden)]
-    pub fn verify_reads_of_changes(&mut self) {
-        self.verifies_changes = self.pins.begun.catalog().has(Switch::SnapshotIsolation);
     }
 
     /// See [`SchemaPin::newer`].
@@ -409,13 +354,6 @@ impl Transaction {
         } else {
             Box::pin(result.gathered(self.engine.memory.share())).await
         }
-    }
-
-    /// Returns the error to report for a failed statement or mutation. That is `Aborted` if the
-    /// transaction has lost a lock, because `error` may come from a state that never existed (X30).
-    #[doc(hidden)]
-    pub async fn reported(&self, error: Error) -> Error {
-        reported(self.txn.clone(), self.aborted.clone(), error).await
     }
 
     /// Whether a statement or a read has failed with `Aborted`.
@@ -526,6 +464,65 @@ impl Transaction {
     }
 }
 
+#[doc(hidden)]
+impl Transaction {
+    /// Like [`buffer_all`](Self::buffer_all), for inserts into one table.
+    pub fn insert_rows<'a>(
+        &'a self,
+        table: &'a str,
+        runs: &'a [NewRows<'a>],
+    ) -> BoxFuture<'a, Result<()>> {
+        self.txn.keep_whole(); // the replicas then load the rows as files (I1)
+        self.write(Writes::Rows { table, runs }, None)
+    }
+
+    /// Like [`insert_rows`](Self::insert_rows), for encoded rows in the order of their keys.
+    pub fn insert_encoded<'a>(
+        &'a self,
+        encoder: &'a RowEncoder,
+        rows: &'a [EncodedRow],
+    ) -> BoxFuture<'a, Result<()>> {
+        self.txn.keep_whole();
+        self.write(Writes::Encoded(encoder, rows), None)
+    }
+
+    /// Runs a query or DML statement.
+    pub fn run_parsed<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            if !parsed.is_repeatable() {
+                return Err(
+                    parsed.refusal("a transaction accepts only SELECT, INSERT, UPDATE and DELETE")
+                );
+            }
+            self.run_any(parsed, params).await
+        })
+    }
+
+    /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it
+    /// before the first statement.
+    pub fn ask_for_repeatable_read(&self) {
+        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
+            self.txn.isolate();
+        }
+    }
+
+    /// Makes changes lock all that they read, and abort if it is newer than the snapshot, as in
+    /// Cloud Spanner. Call it after [`ask_for_repeatable_read`](Self::ask_for_repeatable_read).
+    pub fn verify_reads_of_changes(&mut self) {
+        self.verifies_changes = self.pins.begun.catalog().has(Switch::SnapshotIsolation);
+    }
+
+    /// Returns the error to report for a failed statement or mutation. That is `Aborted` if the
+    /// transaction has lost a lock, because `error` may come from a state that never existed (X30).
+    pub async fn reported(&self, error: Error) -> Error {
+        reported(self.txn.clone(), self.aborted.clone(), error).await
+    }
+}
+
 /// The name of a statement's step, and the rows that it has left.
 type StepRows<'s> = (&'s str, Vec<Row>);
 
@@ -623,19 +620,6 @@ impl ReadOnlyTransaction {
                 }
                 found => found,
             }
-        })
-    }
-
-    /// Runs `SELECT` or `EXPLAIN`.
-    #[doc(hidden)]
-    pub fn run_parsed<'a>(
-        &'a self,
-        parsed: &'a Parsed,
-        params: &'a Params,
-    ) -> BoxFuture<'a, Result<ResultSet>> {
-        Box::pin(async move {
-            parsed.check_query()?;
-            self.run_any(parsed, params).await
         })
     }
 
@@ -753,6 +737,21 @@ impl ReadOnlyTransaction {
                 "cannot change data in a read-only transaction",
             )),
         }
+    }
+}
+
+#[doc(hidden)]
+impl ReadOnlyTransaction {
+    /// Runs `SELECT` or `EXPLAIN`.
+    pub fn run_parsed<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            parsed.check_query()?;
+            self.run_any(parsed, params).await
+        })
     }
 }
 

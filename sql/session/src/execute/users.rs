@@ -22,27 +22,26 @@ pub type UserService = Arc<
         + Sync,
 >;
 
+#[doc(hidden)]
 impl Databases {
     /// Sets what executes statements about users.
-    #[doc(hidden)]
     pub fn set_user_service(&self, service: UserService) {
         *self.users.lock() = Some(service);
     }
 
     /// Replaces what executes statements about users by a function of it.
-    #[doc(hidden)]
     pub fn wrap_user_service(&self, wrap: impl FnOnce(UserService) -> UserService) {
         let mut service = self.users.lock();
         *service = service.take().map(wrap);
     }
 }
 
+#[doc(hidden)]
 impl Database {
     /// Executes a request about users, with the rights of this handle or connection.
     ///
     /// # Errors
     /// The request is refused or fails.
-    #[doc(hidden)]
     pub async fn manage_users(&self, request: Request) -> Result<Reply> {
         let service = self.databases.users.lock().clone();
         let service = service.ok_or_else(|| Error::unsupported("this universe has no users"))?;

@@ -5,8 +5,8 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::ChangeBatch;
+use tables::Reader;
 use tables::Result;
-use tables::internal::Reader;
 use tables::lease::Schema;
 use truetime::Timestamp;
 
@@ -31,12 +31,6 @@ pub struct Watch {
 }
 
 impl Database {
-    /// The schema, whose methods do the background work of change streams.
-    #[doc(hidden)]
-    pub fn leased_schema(&self) -> &Arc<Schema> {
-        &self.schema
-    }
-
     /// Prepares to read the change stream with this name.
     pub fn watch(&self, stream: &str) -> WatchBuilder<'_> {
         WatchBuilder {
@@ -46,6 +40,14 @@ impl Database {
             until: Timestamp::MAX,
             heartbeat: HEARTBEAT,
         }
+    }
+}
+
+#[doc(hidden)]
+impl Database {
+    /// The schema, whose methods do the background work of change streams.
+    pub fn leased_schema(&self) -> &Arc<Schema> {
+        &self.schema
     }
 }
 
@@ -106,7 +108,6 @@ impl Watch {
     }
 
     /// Tells this stream from others of the same name.
-    #[doc(hidden)]
     pub fn id(&self) -> u32 {
         self.reader.stream()
     }

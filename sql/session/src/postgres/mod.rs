@@ -27,7 +27,6 @@ mod transcript;
 
 pub use language::postgres::{functions, returns_rows};
 pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
-#[doc(hidden)]
 pub use pipeline::CHANGES_AT_ONCE;
 pub use report::Report;
 pub use settings::isolation_level;
@@ -127,7 +126,6 @@ impl Connection {
     }
 
     /// The connection's entry in the list of sessions.
-    #[doc(hidden)]
     pub fn presence(&self) -> Arc<Presence> {
         self.state.presence.clone()
     }

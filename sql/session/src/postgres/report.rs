@@ -2,8 +2,8 @@
 
 use crate::system::postgres::key_name;
 use language::postgres::PUBLIC;
+use tables::Subject;
 use tables::catalog::{Catalog, Table};
-use tables::internal::Subject;
 use tables::postgres::SqlState;
 use tables::{Code, Error, Position};
 
@@ -88,7 +88,7 @@ impl Report {
                     .as_ref()
                     .filter(|_| column.serves_index)
                     .map_or(&column.name[..], |formula| {
-                        tables::internal::without_mark_8(&formula.text)
+                        tables::catalog::without_mark_8(&formula.text)
                     })
             });
             format!("Key ({})={}", Vec::from_iter(names).join(", "), error.key().unwrap_or("(…)"))

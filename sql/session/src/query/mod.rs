@@ -47,7 +47,6 @@ use tables::Value;
 pub type Params = BTreeMap<String, Value>;
 
 /// No parameters.
-#[doc(hidden)]
 pub static NO_PARAMS: Params = BTreeMap::new();
 
 /// Builds parameters from name-value pairs: `params(&[("id", 1.into())])`.

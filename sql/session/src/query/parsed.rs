@@ -31,8 +31,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
+use tables::change::{Change, Plan};
 use tables::formula::Formulas;
-use tables::internal::{Change, Plan};
 use tables::write::InsertKind;
 use tables::{Code, Error, ErrorKind, Field};
 

@@ -55,7 +55,6 @@ impl Profile {
     }
 
     /// The rows that the scans have read so far.
-    #[doc(hidden)]
     pub fn rows_read(&self) -> usize {
         let steps = self.run.steps(self.is_locking).into_iter();
         steps.filter(|step| step.figures.requests > 0).map(|step| step.figures.rows).sum()

@@ -72,7 +72,6 @@ pub struct ResultSet {
     /// What the binder knows about the columns, if a program computes them.
     pub(crate) bound: Option<Arc<[bind::ResultColumn]>>,
     /// What the plan of a query depends on. See [`Parsed::with_estimates`](super::parsed::Parsed).
-    #[doc(hidden)]
     pub estimates: Option<Arc<[u8]>>,
     /// The position and type name of each column that has a protocol buffer type.
     protos: Vec<(usize, String)>,

@@ -20,10 +20,10 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::Object;
+use tables::catalog::Uses;
 use tables::catalog::{Catalog, Column, Dialect};
+use tables::catalog::{NEXT_NUMBER, has_mark_8, meant, zone_of_mark_8};
 use tables::formula::{Compiled, Formulas, Moment, Text};
-use tables::internal::Uses;
-use tables::internal::{NEXT_NUMBER, has_mark_8, meant, zone_of_mark_8};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::Client;
 

@@ -11,8 +11,8 @@ use language::postgres::restate::Places;
 use scalar::Zone;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tables::Result;
+use tables::catalog::Uses;
 use tables::catalog::{Catalog, Dialect, Object};
-use tables::internal::Uses;
 use tables::{Code, Error};
 
 /// See [`Formulas::resolve`](tables::formula::Formulas::resolve). The result depends neither on a

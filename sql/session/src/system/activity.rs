@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
-use tables::internal::Author;
+use tables::Author;
 use tables::lease::Schema;
 use tables::{Code, Error, Prefix, Row, Value};
 use tokio::sync::oneshot;

@@ -63,7 +63,7 @@ pub(super) fn of_views(catalog: &Catalog, is_wanted: &dyn Fn(&str) -> bool) -> V
     let mut unlimited = catalog.clone().with_strict(false);
     unlimited.rights = None;
     let describe = |view: &View| {
-        let program = Parsed::new(&tables::internal::meant(&view.query))?
+        let program = Parsed::new(&tables::catalog::meant(&view.query))?
             .query_program(&unlimited, &NO_PARAMS, true);
         program.map(|program| program.fields())
     };

@@ -6,7 +6,7 @@ use crate::query::uses::resolve;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use tables::catalog::{Catalog, Dialect, INFO_READER, Object};
-use tables::internal::{ElementTable, End, Graph, Property, meant};
+use tables::catalog::{ElementTable, End, Graph, Property, meant};
 use tables::{Field, Row, Type, Value, kind_name};
 
 pub(super) const TABLES: &[Declaration] = &[Declaration {

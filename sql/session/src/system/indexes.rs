@@ -1,8 +1,8 @@
 //! Indexes and their columns. The primary key of each table counts as an index too.
 
 use super::{Declaration, in_schema, named, option_row, yes};
+use tables::catalog::VectorIndex;
 use tables::catalog::{Catalog, Column, Phase, Table, TableIndex};
-use tables::internal::VectorIndex;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[

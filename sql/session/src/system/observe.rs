@@ -17,29 +17,27 @@ use tables::{Field, Prefix, Row, Type, jobs};
 /// A job, and an estimate of the rows in its table.
 type SizedJob = (jobs::Progress, Option<u64>);
 
+#[doc(hidden)]
 impl Databases {
     /// All databases with their prefixes, `main` first.
-    #[doc(hidden)]
     pub fn named(&self) -> BoxFuture<'_, Result<Vec<Named>>> {
         Box::pin(async { self.known.list().await })
     }
 
     /// The statements that this process has run.
-    #[doc(hidden)]
     pub fn statement_totals(&self) -> Totals {
         self.engine.get().map(|engine| engine.activity.totals()).unwrap_or_default()
     }
 
     /// The statements that this process has run in the last hour, each with its database.
-    #[doc(hidden)]
     pub fn recent_statements(&self) -> Vec<(Prefix, Recent)> {
         self.engine.get().map(|engine| engine.activity.recent()).unwrap_or_default()
     }
 }
 
+#[doc(hidden)]
 impl Database {
     /// The current catalog, with the rights of this handle.
-    #[doc(hidden)]
     pub fn limited_catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>>> {
         Box::pin(async {
             self.catalog().await; // picks up the tables that other clients have just created
@@ -48,19 +46,16 @@ impl Database {
     }
 
     /// The rows of `SPANNER_SYS.LOCKS`.
-    #[doc(hidden)]
     pub fn locks(&self) -> BoxFuture<'_, Result<Vec<Row>>> {
         Box::pin(async { locks::locks(&self.schema, self.schema.enter().await?.catalog()).await })
     }
 
     /// The rows of `SPANNER_SYS.TABLE_SIZES_STATS_1HOUR`.
-    #[doc(hidden)]
     pub fn sizes(&self) -> BoxFuture<'_, Result<Vec<Row>>> {
         Box::pin(async { sizes::rows(&self.schema, self.schema.enter().await?.catalog()).await })
     }
 
     /// The jobs, each with an estimate of the rows in its table.
-    #[doc(hidden)]
     pub fn jobs(&self) -> BoxFuture<'_, Result<Vec<SizedJob>>> {
         Box::pin(async {
             let jobs = jobs::list(&self.schema).await?;
@@ -81,7 +76,6 @@ impl Database {
     }
 
     /// The rows of `EXPLAIN` for a statement. Its parameters get example values.
-    #[doc(hidden)]
     pub fn plan<'a>(&'a self, sql: &'a str) -> BoxFuture<'a, Result<Vec<Row>>> {
         Box::pin(async move {
             let parsed = self.parse(sql)?;

@@ -119,7 +119,7 @@ fn views(catalog: &Catalog) -> Vec<Row> {
             Dialect::GoogleSql => object.written(&view.query),
             Dialect::Postgres => {
                 let written = object.spellings.get(&view.query).unwrap_or(&view.query);
-                tables::internal::without_mark_8(written).to_owned()
+                tables::catalog::without_mark_8(written).to_owned()
             }
         };
         row.extend([Value::from(query), security.into()]);

@@ -3,7 +3,7 @@
 use super::privileges::{declared, knows, sees};
 use super::{Declaration, named};
 use tables::catalog::{Catalog, Object, PUBLIC, Privilege};
-use tables::internal::{Function, function_of_stream};
+use tables::catalog::{Function, function_of_stream};
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[

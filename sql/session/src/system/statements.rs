@@ -59,7 +59,6 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
 
 /// The statements that this process has run, in all databases.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Totals {
     /// The time of each, without the pauses in which its client read rows.
     pub times: Histogram,
@@ -69,7 +68,6 @@ pub struct Totals {
 
 /// The executions of one text in the last hour.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Recent {
     /// The statement.
     pub text: Arc<str>,

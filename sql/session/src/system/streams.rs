@@ -2,8 +2,8 @@
 
 use super::{Declaration, named, option_row};
 use tables::Row;
+use tables::catalog::Stream;
 use tables::catalog::{Catalog, Object, Privilege};
-use tables::internal::Stream;
 
 pub(super) const TABLES: &[Declaration] = &[
     Declaration { name: "CHANGE_STREAMS", columns: "CHANGE_STREAM_CATALOG, CHANGE_STREAM_SCHEMA, CHANGE_STREAM_NAME, ALL BOOL", rows: streams },

@@ -3,8 +3,8 @@
 use crate::fake_groups::{Groups, database, result_text, run_script};
 use fuzz::schemas::{self, Wrap};
 use sql::catalog::Record;
-use sql::internal::{Ddl, finish_batch, run_batch_once};
 use sql::{Database, Error, ErrorKind, Prefix, Session};
+use sql::{Ddl, finish_batch, run_batch_once};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -165,7 +165,7 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
     assert_eq!(second.expect_err("it failed").message(), first.expect_err("duplicates").message());
 
     let rows = groups.rows();
-    groups.time.advance(tables::internal::RESULT_KEPT + Duration::from_secs(1));
+    groups.time.advance(tables::batch::RESULT_KEPT + Duration::from_secs(1));
     // The worker deletes the records of the failed job and of the batch.
     let deleted = async {
         while groups.rows() > rows - 2 {

@@ -1,7 +1,7 @@
 //! Rows that a loader has encoded have the effect of an `INSERT`.
 
 use crate::fake_groups::{database, result_text, run_script};
-use sql::internal::RowEncoder;
+use sql::RowEncoder;
 use sql::{Transaction, Value};
 
 /// Inserts two rows after a change. Returns the error's kind, and the rows of a query.

@@ -1,7 +1,7 @@
 //! A statement asks to leave the thread of its connection before work that may be long (Q11).
 
 use crate::fake_groups::{groups, run_script};
-use sql::internal::on_connection;
+use sql::on_connection;
 use sql::{Database, Databases, Params, Value};
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -53,7 +53,7 @@ async fn results_name_the_types_of_unchanged_columns() {
         let result = s.execute(sql).await.expect(sql);
         assert_eq!([result.proto(0), result.proto(1)], expected, "{sql}");
     }
-    let selected = sql::internal::Parsed::new("SELECT 1, @V AS v, @w + 1, *, @x FROM stock");
+    let selected = sql::Parsed::new("SELECT 1, @V AS v, @w + 1, *, @x FROM stock");
     assert_eq!(selected.expect("valid").selected_parameters(), [(1, "v".to_owned())]);
     let types = "SELECT spanner_type FROM information_schema.columns WHERE table_name = 'stock' \
                  ORDER BY ordinal_position";

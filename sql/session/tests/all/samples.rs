@@ -87,7 +87,7 @@ async fn the_estimates_of_a_result_give_its_order_again_after_a_new_sample() {
     let parsed =
         database.parse("SELECT id, note FROM t WHERE kind = @kind AND n > -210").expect("parses");
     let params = sql::params(&[("kind", 2.into())]);
-    let run = async |session: &mut Session, parsed: &sql::internal::Parsed| {
+    let run = async |session: &mut Session, parsed: &sql::Parsed| {
         let result = session.run_parsed(parsed, &params).await.expect("runs");
         (
             result.estimates.clone().expect("has samples"),

@@ -36,7 +36,6 @@ pub struct RowChange<'b> {
 /// Neighbouring changes of one transaction, as the Cloud Spanner API groups them (F4).
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "the fields are those of the API's record")]
-#[doc(hidden)]
 pub struct ChangeRecord {
     pub transaction: String,
     pub tag: String,
@@ -54,7 +53,6 @@ pub struct ChangeRecord {
 
 /// A column of a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ChangedColumn {
     /// The name at the time of the change.
     pub name: String,
@@ -82,7 +80,6 @@ impl ChangeKind {
 
 impl ChangeBatch {
     /// A batch without changes.
-    #[doc(hidden)]
     pub fn empty(timestamp: Timestamp) -> ChangeBatch {
         ChangeBatch { timestamp, records: Vec::new(), continues: false }
     }
@@ -111,7 +108,6 @@ impl ChangeBatch {
     }
 
     /// The same changes as records.
-    #[doc(hidden)]
     pub fn records(&self) -> &[ChangeRecord] {
         &self.records
     }

@@ -43,7 +43,6 @@ impl Author {
 
 impl Table {
     /// Whether a change stream watches the table.
-    #[doc(hidden)]
     pub fn is_watched(&self) -> bool {
         !self.definition().watches.is_empty()
     }

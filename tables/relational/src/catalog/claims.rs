@@ -24,7 +24,6 @@ impl RowLock {
         [RowLock::KeyShare, RowLock::Share, RowLock::NoKeyUpdate, RowLock::Update];
 }
 
-#[doc(hidden)]
 impl Table {
     /// The columns at these positions.
     pub fn columns_at(&self, positions: impl IntoIterator<Item = usize>) -> Columns {

@@ -525,7 +525,6 @@ impl ForeignKey {
     }
 
     /// Whether deleting a referenced row deletes the rows that refer to it (J12).
-    #[doc(hidden)]
     pub fn cascades(&self) -> bool {
         let is_proven = self.phase == Phase::Public || has_fault(plants::UNPROVEN_CASCADE);
         self.is_enforced() && self.on_delete == OnDelete::Cascade && is_proven

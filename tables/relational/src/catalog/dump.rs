@@ -14,7 +14,6 @@ use std::iter;
 use std::sync::Arc;
 
 /// A catalog whose statements load, also with its rows.
-#[doc(hidden)]
 pub struct Dump {
     /// The [proven](Catalog::proven) catalog. Its views and functions know what they use.
     pub catalog: Catalog,
@@ -25,7 +24,6 @@ pub struct Dump {
 }
 
 /// A view or a function that a change by an older program has broken.
-#[doc(hidden)]
 pub struct Broken {
     /// What is wrong.
     pub problem: String,

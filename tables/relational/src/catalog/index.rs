@@ -142,25 +142,21 @@ impl TableIndex {
     }
 
     /// The positions of the columns that are not NULL in any row with an entry.
-    #[doc(hidden)]
     pub fn required(&self) -> &[usize] {
         &self.required
     }
 
     /// The positions of the `TOKENLIST` columns of a search index. An ordinary index has none.
-    #[doc(hidden)]
     pub fn lists(&self) -> &[usize] {
         &self.lists
     }
 
     /// Whether this is a vector index.
-    #[doc(hidden)]
     pub fn is_vector(&self) -> bool {
         self.definition.vectors.is_some()
     }
 
     /// Whether queries can read the index in place of its table.
-    #[doc(hidden)]
     pub fn is_readable(&self) -> bool {
         self.is_public() && self.lists.is_empty() && !self.is_vector()
     }

@@ -26,7 +26,6 @@ pub(super) fn clause(before: &str, content: &str, after: &str) -> String {
     if content.is_empty() { String::new() } else { format!("{before}{content}{after}") }
 }
 
-#[doc(hidden)]
 impl Table {
     /// The quoted names of columns, each followed by `suffix`.
     pub fn listed(&self, ids: &[u32], suffix: &str, separator: &str) -> String {

@@ -10,7 +10,6 @@
 mod advance;
 mod bundle;
 pub(crate) mod changes;
-#[doc(hidden)]
 pub mod claims;
 pub mod clauses;
 pub(crate) mod codec;
@@ -57,27 +56,61 @@ pub use definition::{
     KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
 };
 pub use dialect::Dialect;
+pub use dump::Broken;
+pub use dump::Dump;
+pub use graph::ElementTable;
+pub use graph::End;
+pub use graph::Graph;
+pub use graph::Label;
+pub use graph::Property;
 pub use index::TableIndex;
+pub use indexes::options_text;
+pub use meaning::PLAIN_TYPES;
+pub use meaning::has_mark_8;
+pub use meaning::is_unit_of_time;
+pub use meaning::marked;
+pub use meaning::meant;
+pub use meaning::with_mark_8;
+pub use meaning::without_mark_8;
+pub use meaning::zone_of_mark_8;
 pub(crate) use names::SameName;
 pub use names::quoted_name;
 pub use object::{
     ElementKind, Function, Namespace, Object, ObjectKind, Objects, Parameter, Sequence,
     VectorIndex, View,
 };
+pub use options::DEFAULT_LEADER;
+pub use options::DEFAULT_SEQUENCE_KIND;
 pub use options::Options;
 pub use path::{Path, has_tail};
 pub use record::Record;
+pub use role::ALL_READER;
+pub use role::ROLE_SEPARATOR;
 pub use role::{
     Access, Grant, INFO_READER, PUBLIC, Privilege, Rights, Role, SYS_READER, SYSTEM_ROLES,
     is_system,
 };
+pub use rules::NEXT_NUMBER;
 pub use rules::Rules;
+pub use spelling::SEQUENCE_CLAUSES;
+pub use spelling::SEQUENCE_START;
+pub use spelling::Spellings;
+pub use spelling::loose;
 pub use statements::{Statements, action};
+pub use stream::Capture;
+pub use stream::SWITCHES as STREAM_SWITCHES;
+pub use stream::Stream;
+pub use stream::function_of_stream;
+pub use stream::stream_of_function;
 pub use switch::Switch;
 pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub use temporary::{TEMPORARY_IDS, TemporaryTables};
+pub use uses::Uses;
 pub use v1::{Descriptor, TableState};
+pub use vectors::METRICS;
+pub use vectors::Method;
+pub use vectors::Vectors;
 
 use crate::encoding::Prefix;
 use crate::error::{Error, Result, nearest};
@@ -171,19 +204,16 @@ impl Catalog {
     }
 
     /// Whether an option is on.
-    #[doc(hidden)]
     pub fn has(&self, switch: Switch) -> bool {
         self.switches[switch as usize]
     }
 
     /// The options that are on.
-    #[doc(hidden)]
     pub fn switches(&self) -> impl Iterator<Item = Switch> {
         Switch::ALL.into_iter().filter(|switch| self.has(*switch))
     }
 
     /// Returns the same catalog with another value of the option `strict`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_strict(mut self, is_strict: bool) -> Catalog {
         self.switches[Switch::Strict as usize] = is_strict;

@@ -1,10 +1,8 @@
 //! Options that are stored as texts. Most only tune Google's service, and have no effect.
 
 /// The option of a database that names the zone of its leaders.
-#[doc(hidden)]
 pub const DEFAULT_LEADER: &str = "default_leader";
 /// The option of a database that makes new `serial` and identity columns bit-reversed.
-#[doc(hidden)]
 pub const DEFAULT_SEQUENCE_KIND: &str = "default_sequence_kind";
 
 /// Names and values, in their declared order.

@@ -63,7 +63,6 @@ impl Path {
     }
 
     /// The key id of the table or index, by which a lock names the path (X17).
-    #[doc(hidden)]
     pub fn id(&self) -> u32 {
         self.layout.id()
     }

@@ -8,7 +8,7 @@ use super::{
     Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Options,
     Privilege, Role, Search, Sequence, Statements, Table, VectorIndex,
 };
-use crate::internal::options_text;
+use crate::catalog::options_text;
 use crate::value::{Declared, Type};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

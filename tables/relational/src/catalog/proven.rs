@@ -15,7 +15,6 @@ impl Catalog {
     ///
     /// # Errors
     /// `Internal` if the catalog is damaged.
-    #[doc(hidden)]
     pub fn proven(&self) -> Result<Catalog> {
         let mut tables: Vec<Definition> =
             self.tables().map(|table| table.definition().clone().proven()).collect();

@@ -288,7 +288,6 @@ impl Rights {
     }
 
     /// If `name` includes a named schema, checks that the role may use that schema.
-    #[doc(hidden)]
     pub fn check_schema(&self, name: &str) -> Result<()> {
         let schema = name.split_once('.').and_then(|(schema, _)| self.objects.find(schema));
         match schema.filter(|schema| !self.has(Privilege::Usage, schema.id, None)) {

@@ -54,7 +54,6 @@ fn with_hints(stored: &str) -> String {
 
 impl Object {
     /// The query of this view or the body of this function, as it was declared in GoogleSQL.
-    #[doc(hidden)]
     pub fn written(&self, stored: &str) -> String {
         let written = self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored));
         meant_by(&written, stored).into_owned()
@@ -63,7 +62,6 @@ impl Object {
 
 impl Definition {
     /// An expression of the table, as it was declared.
-    #[doc(hidden)]
     pub fn written<'d>(&'d self, formula: &'d Formula) -> Cow<'d, str> {
         let written = self.spellings.get(&formula.text).unwrap_or(&formula.text);
         match self.dialect() {

@@ -44,7 +44,6 @@ impl<'c> Statements<'c> {
 
     /// Like [`elements`](Self::elements), but spelled as Google's emulator prints a schema. Tools
     /// compare that text. The descriptors of a proto bundle and all options of the database are left out.
-    #[doc(hidden)]
     pub fn as_google_prints(catalog: &Catalog) -> Vec<String> {
         Statements { has_descriptors: false, is_google: true, ..Statements::new(catalog) }
             .elements()
@@ -141,7 +140,6 @@ impl<'c> Statements<'c> {
 
     /// Returns the objects that need tables: vector indexes, functions, graphs, views and change
     /// streams. Each comes after those that it uses.
-    #[doc(hidden)]
     pub fn readers(&self) -> Vec<&Object> {
         let mut rest: Vec<&Object> =
             self.catalog.objects.iter().filter(|of| follows_tables(of)).collect();
@@ -169,7 +167,6 @@ impl<'c> Statements<'c> {
     }
 
     /// The clause `FOR` of a change stream, with a space before it.
-    #[doc(hidden)]
     pub fn watched(&self, stream: &Stream) -> String {
         let table = |(id, columns): &(u32, Option<Vec<u32>>)| {
             let table = self.catalog.by_id(*id)?;
@@ -282,7 +279,6 @@ impl<'c> Statements<'c> {
     }
 
     /// Returns the statements that create a table and its indexes.
-    #[doc(hidden)]
     pub fn table_and_indexes(&self, table: &Table) -> Vec<String> {
         let declared = table.declared_indexes().filter(|index| !index.definition().is_managed);
         once(self.table(table)).chain(declared.map(|index| self.index(table, index))).collect()
@@ -307,7 +303,6 @@ impl<'c> Statements<'c> {
     ///
     /// # Errors
     /// `Internal` if the table is damaged.
-    #[doc(hidden)]
     pub fn bare_copy(
         &self,
         table: &Table,
@@ -533,7 +528,6 @@ impl<'c> Statements<'c> {
     }
 
     /// Like [`default_of`](Self::default_of), but as it was declared.
-    #[doc(hidden)]
     pub fn written_default(&self, table: &Table, column: &Column) -> Option<String> {
         if let Some(formula) = &column.default {
             return Some(table.definition().written(formula).into_owned());

@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use truetime::Timestamp;
-use truetime::internal::parse_nanoseconds;
+use truetime::parse_nanoseconds;
 
 const DAY: Duration = Duration::from_secs(86_400);
 const RETENTION_DAYS: u32 = 7;
@@ -28,7 +28,6 @@ pub const SWITCHES: [&str; 5] = [
 
 /// A change stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Stream {
     /// Whether it is declared `FOR ALL`.
     pub is_for_all: bool,
@@ -44,7 +43,6 @@ pub struct Stream {
 
 /// Which values a record has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Capture {
     /// The old and new values of the assigned columns.
     OldAndNewValues,

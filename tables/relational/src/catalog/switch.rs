@@ -1,7 +1,6 @@
 //! The options of a database that are either on or off.
 
 /// An option that is either on or off.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Switch {
     /// Statements must be valid in Cloud Spanner.

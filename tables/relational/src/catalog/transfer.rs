@@ -65,7 +65,6 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
 ///
 /// # Errors
 /// `Internal` if the rows are damaged.
-#[doc(hidden)]
 pub fn without_policies(prefix: Prefix, rows: &[Row]) -> Result<Vec<Row>> {
     let mut changed = rows.to_vec();
     for (id, record) in Stored::decode(prefix, rows)?.records {

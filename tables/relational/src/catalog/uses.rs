@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 /// What the binder has found for the names in the text of one view or function.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Uses {
     /// The ids of the tables, views, functions and sequences.
     pub ids: BTreeSet<u32>,
@@ -57,7 +56,6 @@ impl Catalog {
     }
 
     /// The id of the table or object with this name.
-    #[doc(hidden)]
     pub fn id_of(&self, name: &str) -> Option<u32> {
         self.find(name).map(|table| table.id()).or_else(|| Some(self.objects.find(name)?.id))
     }

@@ -83,7 +83,6 @@ pub struct Progress {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// Why the job cannot go on for now.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<String>,
     /// Fields written by newer programs.
@@ -93,7 +92,6 @@ pub struct Progress {
 
 impl Progress {
     /// Why the job has failed, or waits.
-    #[doc(hidden)]
     pub fn trouble(&self) -> Option<String> {
         self.error.clone().or_else(|| Some(format!("waits: {}", self.obstacle.as_ref()?)))
     }

@@ -46,7 +46,7 @@ pub use codec::StoredChange;
 pub use draft::Draft;
 pub use index::INDEXES_MAX;
 pub(crate) use list::{named, written};
-pub(crate) use plan::Plan;
+pub use plan::Plan;
 pub use postgres::default_name;
 pub use role::ROLES_MAX;
 pub use statement::{

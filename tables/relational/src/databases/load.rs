@@ -54,7 +54,6 @@ impl SavedDatabase {
     ///
     /// # Errors
     /// `Internal` if the catalog is damaged, or was written by a newer program.
-    #[doc(hidden)]
     pub fn tables(&self) -> Result<Arc<Catalog>> {
         let stored = Stored::decode(self.prefix, &self.catalog)?;
         Ok(stored.timeline(self.prefix, &self.catalog)?.at(self.at).clone())

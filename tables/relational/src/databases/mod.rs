@@ -51,7 +51,6 @@ use txn::client::Client;
 /// The name of the default database, whose keys have no prefix.
 pub const MAIN: &str = "main";
 /// The database that the PostgreSQL port creates. Tools connect to it when they need none.
-#[doc(hidden)]
 pub const POSTGRES: &str = "postgres";
 /// The number of distinct prefixes.
 const PREFIXES: u32 = 1 << 31;

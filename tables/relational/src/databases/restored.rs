@@ -25,7 +25,6 @@ impl Databases {
     ///
     /// # Errors
     /// A read or write failed, or another database has taken a name.
-    #[doc(hidden)]
     pub fn adopt_with(&self, at: Timestamp, keeps_policies: bool) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let snapshot = self.client.snapshot(TimestampBound::Strong)?;
@@ -53,7 +52,6 @@ impl Databases {
     ///
     /// # Errors
     /// A read failed.
-    #[doc(hidden)]
     pub async fn unused_default(&self) -> Result<Option<Prefix>> {
         let Some(named) = names::find(&self.client, POSTGRES).await? else { return Ok(None) };
         let snapshot = self.client.snapshot(TimestampBound::Strong)?;

@@ -113,14 +113,12 @@ impl KeyLayout {
     }
 
     /// Whether the part at `index` has nanoseconds.
-    #[doc(hidden)]
     pub fn has_nanos(&self, index: usize) -> bool {
         self.precise.contains(&index)
     }
 
     /// Appends a value for the part at `index` to a key. A part with microseconds has no key for a
     /// time between two of them, so such a time equals no stored key.
-    #[doc(hidden)]
     pub fn append(&self, key: &mut Vec<u8>, index: usize, value: &Value, desc: bool) {
         match value {
             Value::Timestamp(at) if self.has_nanos(index) => {
@@ -223,7 +221,6 @@ impl KeyLayout {
     }
 
     /// The form of the keys, for a [reduction](proto::reduction::Reduction::shape).
-    #[doc(hidden)]
     pub fn shape(&self) -> Vec<(Key, u8)> {
         let level = |(depth, level): (usize, &Level)| {
             let head =

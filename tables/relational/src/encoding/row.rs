@@ -265,7 +265,6 @@ impl<'r> Cells<'r> {
     ///
     /// # Errors
     /// `Internal` if the row is damaged.
-    #[doc(hidden)]
     #[inline]
     pub fn read_id_from(&mut self, least: u32) -> Result<Option<u32>> {
         // The compiler keeps this copy in registers.
@@ -289,7 +288,6 @@ impl<'r> Cells<'r> {
     }
 
     /// Reads the next column if it has this id, and is an INT64 or a FLOAT64.
-    #[doc(hidden)]
     #[inline]
     pub fn read_number(&mut self, id: u32) -> Option<Cell<'r>> {
         let (&[own @ ..0x80, tag, bytes @ ..], rest) = self.rest.split_first_chunk::<10>()? else {
@@ -306,7 +304,6 @@ impl<'r> Cells<'r> {
     }
 
     /// Reads the next value if it is an array of FLOAT32 without NULL.
-    #[doc(hidden)]
     pub fn read_floats(&mut self) -> Option<impl ExactSizeIterator<Item = f32> + use<'r>> {
         let mut cells = Cells { rest: self.rest.strip_prefix(&[TAG_ARRAY])? };
         let floats = proto::vectors::narrow_floats(cells.take_text()?)?;
@@ -315,7 +312,6 @@ impl<'r> Cells<'r> {
     }
 
     /// The nanoseconds that [`read_value`](Self::read_value) leaves out of the next value.
-    #[doc(hidden)]
     #[inline]
     pub fn peek_nanos(&self) -> u16 {
         match self.rest.first_chunk::<12>() {
@@ -328,7 +324,6 @@ impl<'r> Cells<'r> {
     ///
     /// # Errors
     /// The row is damaged.
-    #[doc(hidden)]
     pub fn read_exact(&mut self) -> Result<Value> {
         let nanos = self.peek_nanos();
         Ok(match self.read_value()? {

@@ -150,7 +150,6 @@ impl Code {
     }
 
     /// The status of a request of the Cloud Spanner API that fails for this cause.
-    #[doc(hidden)]
     pub fn grpc(self, request: Request) -> GrpcCode {
         self.row().grpc[request as usize]
     }

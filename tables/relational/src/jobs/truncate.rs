@@ -38,7 +38,6 @@ impl Schema {
     ///
     /// # Errors
     /// The same.
-    #[doc(hidden)]
     pub async fn truncate_then(
         self: &Arc<Self>,
         ids: &[u32],

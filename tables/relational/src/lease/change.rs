@@ -72,7 +72,6 @@ pub struct Made {
 
 impl Made {
     /// Returns the receipt for a statement, with the timestamp at which the change took effect.
-    #[doc(hidden)]
     pub fn effective_receipt(&self) -> Receipt {
         match self.from.filter(|from| *from > self.receipt.timestamp) {
             Some(from) => Receipt::plain(from, self.receipt.group),
@@ -165,7 +164,6 @@ impl Schema {
     ///
     /// # Errors
     /// The catalog cannot be read or written.
-    #[doc(hidden)]
     pub async fn set_switch(self: &Arc<Self>, switch: Switch, is_on: bool) -> Result<Receipt> {
         let set = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;

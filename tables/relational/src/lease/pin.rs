@@ -69,7 +69,6 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`Schema::enter`] and [`for_role`](Self::for_role).
-    #[doc(hidden)]
     pub async fn renewed(&self) -> Result<SchemaPin> {
         match self.check().await {
             Err(error) if error.kind() == ErrorKind::Aborted => {
@@ -192,7 +191,6 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`bind`](Self::bind).
-    #[doc(hidden)]
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
         self.end_work(txn, author).await?;
         // Within the commit, the validation would use up the lease.

@@ -17,6 +17,7 @@ mod rows;
 pub use choose::{AccessPath, BASE_TABLE, choose};
 pub use constraint::{Comparison, Constraint, Constraints};
 pub use keys::{KeySet, keys};
+pub use pages::marks;
 pub(crate) use reader::Pages;
 pub use reader::Reader;
 pub use rows::{Span, TableRows};

@@ -46,7 +46,6 @@ impl Reader {
     ///
     /// # Errors
     /// A group rejected the request, or did not respond.
-    #[doc(hidden)]
     pub async fn read_ranges(&self, read: &RangeRead) -> crate::error::Result<Page> {
         Ok(match self {
             Reader::Snapshot(snapshot) => snapshot.read_ranges(read).await?,
@@ -58,7 +57,6 @@ impl Reader {
     ///
     /// # Errors
     /// A group rejected the request, or did not respond.
-    #[doc(hidden)]
     pub async fn lock(&self, range: &KeyRange) -> crate::error::Result<()> {
         match self {
             Reader::Snapshot(_) => Ok(()),

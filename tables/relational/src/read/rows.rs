@@ -84,7 +84,6 @@ impl TableRows {
     }
 
     /// Leaves out the rows whose stored keys lie outside a range.
-    #[doc(hidden)]
     #[must_use]
     pub fn clipped(mut self, to: &KeyRange) -> TableRows {
         self.rest.retain_mut(|part| match part {

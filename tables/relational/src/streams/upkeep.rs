@@ -25,7 +25,6 @@ pub(crate) fn needs_care(object: &Object) -> bool {
     matches!(object.kind, ObjectKind::ChangeStream(_) | ObjectKind::DroppedStream)
 }
 
-#[doc(hidden)]
 impl Schema {
     /// Gives each group a lane of each stream, and deletes the records of dropped streams.
     ///

@@ -191,7 +191,6 @@ impl Decimal {
     }
 
     /// The [`key`](Self::key) of the number with these digits.
-    #[doc(hidden)]
     pub fn key_of(is_negative: bool, digits: &str, scale: u32) -> Vec<u8> {
         let significant = digits.trim_end_matches('0').as_bytes();
         if significant.is_empty() {
@@ -211,7 +210,6 @@ impl Decimal {
     ///
     /// # Errors
     /// Those of the formatter.
-    #[doc(hidden)]
     pub fn write_digits(
         f: &mut fmt::Formatter<'_>,
         is_negative: bool,

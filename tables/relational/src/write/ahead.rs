@@ -30,7 +30,6 @@ pub(super) const ROWS_MAX: usize = 1_000;
 const FIRST_KEYS: usize = 120;
 
 /// The keys that changes are going to read.
-#[doc(hidden)]
 pub struct Ahead<'t> {
     txn: &'t ReadWrite,
     catalog: &'t Catalog,

@@ -12,7 +12,6 @@
 use crate::catalog::{Column, Index, Table};
 
 /// The values that a write sets in each row.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Cells {
     /// Those that the write names, and the other parts of the key.

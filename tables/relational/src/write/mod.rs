@@ -23,14 +23,11 @@ pub(crate) mod vectors;
 mod writer;
 
 pub use ahead::Ahead;
-#[doc(hidden)]
 pub use count::Cells;
 pub(crate) use entries::put_filled;
-#[doc(hidden)]
 pub use mutation::NewRows;
 pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
-#[doc(hidden)]
 pub use references::{Deferred, Due, Modes};
 pub(crate) use stamped::past;
 pub(crate) use writer::orphan;

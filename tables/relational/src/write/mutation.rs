@@ -50,7 +50,6 @@ impl Mutation {
 }
 
 /// Rows to insert that have values for the same columns. They cost less than a mutation for each.
-#[doc(hidden)]
 pub struct NewRows<'r> {
     /// The names of the columns.
     pub columns: Vec<String>,
@@ -65,7 +64,6 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The same as for `INSERT`.
-    #[doc(hidden)]
     pub async fn insert_rows(&mut self, table: &str, runs: &[NewRows<'_>]) -> Result<()> {
         self.defer_checks();
         let table = self.catalog().table(table)?;

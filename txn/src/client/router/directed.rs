@@ -10,7 +10,6 @@ use truetime::Timestamp;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The replicas that may serve a read.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Direction {
     /// Those of the first choice that answers.
@@ -25,7 +24,6 @@ pub enum Direction {
 }
 
 /// The replicas that meet all of some conditions.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
     /// The name of their zone.

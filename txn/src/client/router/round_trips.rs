@@ -87,7 +87,6 @@ impl Router {
     }
 
     /// The round trip to the leader of a group, or zero if it is unknown.
-    #[doc(hidden)]
     pub fn round_trip(&self, group: GroupId) -> Duration {
         self.round_trip_to(self.leader(group).node)
     }
@@ -107,7 +106,6 @@ impl Router {
     }
 
     /// The longest known round trip to a node or a quorum.
-    #[doc(hidden)]
     pub fn longest_round_trip(&self) -> Duration {
         let trips = self.round_trips.lock();
         let all = trips.nodes.values().chain(trips.quorums.values());

@@ -98,7 +98,6 @@ mod tests;
 mod waits;
 
 pub use report::{HolderReport, LockReport, SpanReport, WaiterReport};
-#[doc(hidden)]
 pub use {escalation::Escalation, report::Held};
 
 use crate::sizes::Sizes;
@@ -143,7 +142,6 @@ impl From<LockMode> for Mode {
     }
 }
 
-#[doc(hidden)]
 impl Mode {
     /// The claim that the mode stands for.
     pub fn claim(self) -> Claim {
@@ -171,13 +169,18 @@ impl Mode {
 }
 
 /// A request for locks.
-#[doc(hidden)]
 pub struct Request<'a> {
+    /// Names the request while it waits.
     pub ticket: Ticket,
+    /// The attempt.
     pub txn: TxnId,
+    /// The age of the transaction.
     pub age: Age,
+    /// The answer to a conflict.
     pub manner: Manner,
+    /// The number, the aim and the snapshot of a read.
     pub detail: Detail,
+    /// The locks.
     pub spans: Vec<(Span, Claim)>,
     /// `None` if the locks must not grow into ranges.
     pub escalation: Option<Escalation<'a>>,
@@ -312,7 +315,7 @@ pub struct LockTable {
     /// How long requests have waited.
     waits: Waits,
     tries: u64,
-    #[doc(hidden)]
+    /// The limits above which locks grow into ranges, and are freed in portions.
     pub sizes: Sizes,
     /// The locks of large transactions that have ended. They block nothing, and go in portions (Z4).
     ended: BTreeMap<TxnId, (Vec<Span>, Grants)>,
@@ -375,7 +378,6 @@ impl LockTable {
 
     /// Like [`request`](Self::request), for any claims and manner. Returns `false` if the request
     /// may not wait, and its locks are not free (G25).
-    #[doc(hidden)]
     pub fn acquire(
         &mut self,
         mut request: Request<'_>,
@@ -503,7 +505,6 @@ impl LockTable {
 
     /// Sets whether any conflicting request wounds the transaction, also one that already waits
     /// (X25). A transaction that waits for locks itself is not idle.
-    #[doc(hidden)]
     pub fn set_idle(&mut self, txn: TxnId, is_idle: bool, now: Timestamp, changes: &mut Changes) {
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         let was_idle = std::mem::replace(&mut owner.is_idle, is_idle && owner.tickets.is_empty());

@@ -147,7 +147,6 @@ impl LockTable {
 
     /// Frees the locks and ends the waits of some requests, unless the attempt is immune. Locks that
     /// it yields are requested again under `ticket`, which must be larger than every earlier one.
-    #[doc(hidden)]
     pub fn free(
         &mut self,
         txn: TxnId,

@@ -114,7 +114,6 @@ impl LockTable {
     }
 
     /// Sets or removes the mark. A senior that already waits wounds the transaction at once.
-    #[doc(hidden)]
     pub fn set_stalled(
         &mut self,
         txn: TxnId,

@@ -77,7 +77,6 @@ pub struct WaiterReport {
 
 /// One claim that a transaction holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Held {
     /// The key or the range.
     pub span: Span,

@@ -30,8 +30,7 @@ pub(crate) fn exhibit(track: &Track, world: &mut World, hasty_ns: Option<u64>) -
     let title = if is_stale { "Stale read" } else { "Wrong order of timestamps" };
     let subjects = [Subject::new("T1", pair.earlier), Subject::new("T2", pair.later)];
     let mut recording = world.take_recording();
-    let servers =
-        recording.samples.iter_mut().filter(|it| matches!(it.0, sim::internal::Party::Server(_)));
+    let servers = recording.samples.iter_mut().filter(|it| matches!(it.0, sim::Party::Server(_)));
     for sample in servers.flat_map(|(_, samples)| samples) {
         sample.earliest_ns =
             hasty_ns.map_or(sample.earliest_ns, |ns| sample.latest_ns - 2 * ns.cast_signed());

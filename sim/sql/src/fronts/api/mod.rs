@@ -11,7 +11,7 @@ use api::transaction_selector::Selector;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use gateway::Gateway;
-use gateway::internal::{DatabaseAdmin, Operations, Spanner};
+use gateway::{DatabaseAdmin, Operations, Spanner};
 use googleapis_tonic_google_longrunning::google::longrunning::{WaitOperationRequest, operation};
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1 as admin;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;

@@ -7,8 +7,8 @@ use engine::tree::{Expr, Rel};
 use scalar::Type;
 use scalar::graph::{Layout, Slot, TableLayout};
 use std::collections::BTreeMap;
+use tables::catalog::ElementTable;
 use tables::catalog::Object;
-use tables::internal::ElementTable;
 use tables::{Code, Error, Result};
 
 /// One use of an element table.

@@ -43,8 +43,8 @@ use scalar::{Datum, Type};
 use sqlparser::ast::TableFactor;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::catalog::ElementTable;
 use tables::catalog::Object;
-use tables::internal::ElementTable;
 use tables::{Code, Error, Result};
 
 /// The most node and edge patterns in a statement.

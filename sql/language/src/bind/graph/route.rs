@@ -8,7 +8,7 @@ use crate::syntax::walk;
 use scalar::graph::{Kind, Layout, Tables};
 use sqlparser::ast::{BinaryOperator, Expr, Ident, InTarget, Value};
 use std::ops::ControlFlow;
-use tables::internal::ElementTable;
+use tables::catalog::ElementTable;
 use tables::{Error, Result, nearest};
 
 /// The tables that can match the parts of a chain.

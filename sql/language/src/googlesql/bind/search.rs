@@ -14,7 +14,7 @@ use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::Result;
-use tables::internal::{Grams, TokenList, Tokenizer};
+use tables::search::{Grams, TokenList, Tokenizer};
 
 /// The arguments that tune Google's service. They have no effect.
 const IGNORED: &str = "algorithm array_aggregator comparison_type enhance_query enhance_query_options granularity \

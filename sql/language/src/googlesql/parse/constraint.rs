@@ -20,8 +20,8 @@ use tables::catalog::clauses::{Action, Conduct};
 use tables::catalog::quoted_name;
 use tables::catalog::{OnDelete, Sequence};
 use tables::change::Expression;
+use tables::change::{Clauses, NewOptions};
 use tables::change::{ColumnDefinition, NewCheck, NewForeignKey, NewUnique};
-use tables::internal::{Clauses, NewOptions};
 use tables::{Code, Error};
 
 /// A table constraint.

@@ -20,8 +20,8 @@ use tables::Result;
 use tables::Type;
 use tables::catalog::OnDelete;
 use tables::change::Change;
+use tables::change::Clauses;
 pub use tables::change::{ColumnDefinition, CreateTable};
-use tables::internal::Clauses;
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();

@@ -131,7 +131,6 @@ fn ending(parser: &mut Parser<'_>, clauses: &mut Clauses) -> Result<Option<Retur
 }
 
 /// Whether an expression is the keyword `DEFAULT`, which stands for the column's default value.
-#[doc(hidden)]
 pub fn is_default(expr: &Expr) -> bool {
     matches!(expr, Expr::Identifier(name)
         if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("DEFAULT"))

@@ -20,8 +20,8 @@ use std::fmt::Display;
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::catalog::Table;
+use tables::catalog::marked;
 use tables::change::Expression;
-use tables::internal::marked;
 use tables::{Code, Error};
 
 /// Functions that can return different results for the same arguments.

@@ -14,8 +14,9 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
 use tables::Result;
-use tables::internal::marked;
-use tables::internal::{Change, Function, Parameter};
+use tables::catalog::marked;
+use tables::catalog::{Function, Parameter};
+use tables::change::Change;
 
 /// Parses what follows `CREATE FUNCTION`.
 pub(super) fn create(parser: &mut Parser<'_>, or_replace: bool) -> Result<Ast> {

@@ -8,8 +8,8 @@ use super::{expected, paths, query};
 use crate::syntax::Ast;
 use crate::syntax::SchemaCommand;
 use crate::syntax::dml::Name;
+use tables::catalog::marked;
 use tables::change::Change;
-use tables::internal::marked;
 
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;

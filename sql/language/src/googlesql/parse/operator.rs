@@ -14,7 +14,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::ops::RangeInclusive;
 use tables::{Error, Result};
-use truetime::internal::parse_nanoseconds;
+use truetime::parse_nanoseconds;
 
 const DAY_S: u64 = 86_400;
 const OPTIONS: &str = "every, full_every, keep, key_file, with_users";

@@ -7,7 +7,7 @@ use crate::syntax::dml::Name;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use tables::Result;
-use tables::internal::{Change, Element, NewOptions};
+use tables::change::{Change, Element, NewOptions};
 
 pub(super) const OF_DATABASE: &str = "columnar_policy, default_leader, default_sequence_kind, \
     enable_key_visualizer, optimizer_statistics_package, optimizer_version, read_lease_regions, score_version, witness_location";

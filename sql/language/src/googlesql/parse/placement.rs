@@ -9,7 +9,7 @@ use super::{expected, from_parser, object, position, schema, unsupported_kind};
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use crate::syntax::{DatabaseCommand, PlacementCommand};
-use tables::internal::{Change, Element};
+use tables::change::{Change, Element};
 
 use proto::GroupId;
 use proto::universe::{PlacementOptions, Replicas};
@@ -21,7 +21,7 @@ use std::time::Duration;
 use tables::Result;
 use tables::catalog::Switch;
 use tables::{Error, Position};
-use truetime::internal::parse_nanoseconds;
+use truetime::parse_nanoseconds;
 
 /// The valid range for the retention period, in seconds.
 const RETENTION_S: std::ops::RangeInclusive<u64> = 1..=7 * 86_400;
@@ -206,7 +206,7 @@ fn set_options(keys: Keys, database: Option<Name>, mut settings: Vec<Setting>) -
 
 fn check_sequence_kind(Setting { name, value, position }: &Setting) -> Result<()> {
     let is_known = value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive");
-    if is_known || !name.text.eq_ignore_ascii_case(tables::internal::DEFAULT_SEQUENCE_KIND) {
+    if is_known || !name.text.eq_ignore_ascii_case(tables::catalog::DEFAULT_SEQUENCE_KIND) {
         return Ok(());
     }
     Err(Error::unsupported("default_sequence_kind can only be 'bit_reversed_positive'")

@@ -18,7 +18,7 @@ use sqlparser::tokenizer::Token;
 use tables::Result;
 use tables::catalog::clauses::{IndexPart, Shape};
 use tables::change::{AlterIndex, CreateIndex, TableChange};
-use tables::internal::{Change, Clauses, Element, NewSearchIndex};
+use tables::change::{Change, Clauses, Element, NewSearchIndex};
 use tables::{Error, Type};
 
 /// The hint for a statement that tries to change the primary key.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tables::Error;
 use tables::Result;
 use tables::timestamp_from_text;
-use truetime::internal::parse_nanoseconds;
+use truetime::parse_nanoseconds;
 use txn::client::{SessionToken, TimestampBound};
 
 pub(super) fn begin(parser: &mut Parser<'_>) -> Result<Ast> {
@@ -148,7 +148,6 @@ pub(super) fn reset(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 /// The error for a `STATEMENT_TIMEOUT` statement outside a session.
-#[doc(hidden)]
 pub fn needs_session() -> Error {
     Error::unsupported("STATEMENT_TIMEOUT is a variable of sessions, and is not supported here")
         .with_hint("set a deadline for the call or the transaction")
@@ -288,7 +287,6 @@ pub fn staleness_text(bound: TimestampBound) -> String {
 }
 
 /// Formats a duration so that it can be parsed again.
-#[doc(hidden)]
 pub fn duration_text(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     let units = [(1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];

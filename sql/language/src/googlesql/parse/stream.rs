@@ -11,7 +11,8 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
-use tables::internal::{Change, NewOptions, Watched, stream_of_function};
+use tables::catalog::stream_of_function;
+use tables::change::{Change, NewOptions, Watched};
 use tables::postgres::STREAM_FUNCTION;
 use tables::{Code, Error};
 

@@ -7,9 +7,9 @@ use super::spelling::is_blank;
 use super::{lexer, parser_for, tokens_of};
 use sqlparser::tokenizer::Token;
 use std::ops::Range;
+use tables::catalog::marked;
+use tables::catalog::{Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use tables::change::{Change, CreateObject, NewObject};
-use tables::internal::marked;
-use tables::internal::{Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 
 /// The words before an expression in parentheses.
 const BEFORE_EXPRESSION: [&str; 4] = ["DEFAULT", "UPDATE", "AS", "CHECK"];

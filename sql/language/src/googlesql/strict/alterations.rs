@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use tables::Result;
 use tables::catalog::{Catalog, Column, Object, Table};
 use tables::change::TableChange;
-use tables::internal::{Clauses, Watched};
+use tables::change::{Clauses, Watched};
 
 /// The most change streams with `FOR ALL`.
 const FOR_ALL_MAX: usize = 3;

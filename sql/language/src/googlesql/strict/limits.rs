@@ -9,8 +9,8 @@ use sqlparser::ast::{
 };
 use std::ops::ControlFlow;
 use tables::Result;
+use tables::Subject;
 use tables::change::STRING_CHARS_MAX;
-use tables::internal::Subject;
 use tables::{Code, Error, Value};
 
 /// A limit: the maximum, the name of the counted items, and the hint for the error.

@@ -2,8 +2,8 @@
 
 use super::refusal;
 use std::collections::BTreeMap;
+use tables::catalog::function_of_stream;
 use tables::catalog::{Catalog, Namespace};
-use tables::internal::function_of_stream;
 use tables::{Error, Result};
 
 /// The beginnings that Cloud Spanner keeps for itself, by the kind of element.

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::iter::successors;
 use tables::Result;
 use tables::Type;
+use tables::catalog::Search;
 use tables::catalog::{Catalog, Column, Formula, Index, OnDelete, Table};
 use tables::change::KEY_PARTS_MAX;
-use tables::internal::Search;
 
 /// What Cloud Spanner does not accept, and what to do instead.
 type Rule = (&'static str, &'static str);

@@ -11,12 +11,12 @@ use scalar::{Type, Zone};
 use sqlparser::ast::SelectItem;
 use tables::Result;
 use tables::catalog::{Catalog, Column, ElementKind, Table};
+use tables::change::Plan;
 use tables::change::{
     Change, ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck,
     NewForeignKey, NewObject, TableChange,
 };
 use tables::formula::Formulas;
-use tables::internal::Plan;
 use tables::{Code, Error};
 
 /// See [`Environment::system`].
@@ -29,7 +29,7 @@ type SystemColumns = fn(&str, &str) -> Result<&'static [Column]>;
 /// `NotInCloudSpanner`, `Limit` or `DuplicateName`.
 pub fn check_change(
     sql: &str,
-    change: &tables::internal::Change,
+    change: &tables::change::Change,
     plan: &Plan,
     formulas: &dyn Formulas,
     system: SystemColumns,
@@ -338,7 +338,7 @@ fn check_case(written: &str, declared: &str) -> Result<()> {
     Ok(())
 }
 
-fn has_unique_key(catalog: &Catalog, element: &tables::internal::ElementTable) -> Result<bool> {
+fn has_unique_key(catalog: &Catalog, element: &tables::catalog::ElementTable) -> Result<bool> {
     if element.is_view {
         return Ok(true);
     }

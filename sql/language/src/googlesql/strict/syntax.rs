@@ -25,7 +25,7 @@ use std::ops::ControlFlow;
 use tables::Error;
 use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::stream_of_function;
+use tables::catalog::stream_of_function;
 
 pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
     refuse_if(text.has("| > CALL"), "|> CALL", "write the operator without CALL")?;

@@ -3,8 +3,8 @@
 use super::{Planner, check_exact};
 use std::collections::BTreeSet;
 use tables::catalog::{KeyColumn, Table};
+use tables::change::Clauses;
 use tables::change::{Change, NewForeignKey, TableChange};
-use tables::internal::Clauses;
 use tables::postgres::{BaseType, Declared, SqlState};
 use tables::{Error, Result};
 

@@ -14,8 +14,8 @@ use scalar::postgres::text::{read, show};
 use scalar::{Context, Type, Zone};
 use tables::Result;
 use tables::catalog::{Column, Table};
+use tables::catalog::{has_mark_8, with_mark_8, without_mark_8};
 use tables::change::{ColumnDefinition, CreateIndex, Expression};
-use tables::internal::{has_mark_8, with_mark_8, without_mark_8};
 use tables::postgres::SqlState;
 
 type Examine<'e> = &'e dyn Fn(&str) -> Option<Findings>;

@@ -14,7 +14,7 @@ use tables::change::{
     AlterIndex, Change, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
 };
 use tables::change::{Clauses, ColumnDefinition, Expression};
-use tables::internal::{NewOptions, Watched};
+use tables::change::{NewOptions, Watched};
 
 /// A change of the schema.
 #[derive(Clone)]

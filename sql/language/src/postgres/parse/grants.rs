@@ -3,9 +3,9 @@
 use super::{Command, Ddl, Parser, command};
 use crate::syntax::Ast;
 use tables::Result;
+use tables::catalog::function_of_stream;
 use tables::catalog::{ElementKind, Privilege};
 use tables::change::{GrantOrRevoke, Granted};
-use tables::internal::function_of_stream;
 use tables::postgres::STREAM_FUNCTION;
 
 const PRIVILEGES: [(&str, Privilege); 6] = [

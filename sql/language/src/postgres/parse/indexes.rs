@@ -6,8 +6,9 @@ use sqlparser::ast::{BinaryOperator, Expr};
 use std::num::NonZeroU16;
 use tables::Result;
 use tables::catalog::clauses::{IndexPart, Shape};
+use tables::catalog::{METRICS, Method, Vectors};
+use tables::change::NewOptions;
 use tables::change::{AlterIndex, Change, CreateIndex, Element};
-use tables::internal::{METRICS, Method, NewOptions, Vectors};
 use tables::postgres::SqlState;
 
 fn bare(expr: &Expr) -> &Expr {

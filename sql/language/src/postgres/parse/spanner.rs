@@ -11,7 +11,7 @@ use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use tables::catalog::ElementKind;
 use tables::change::CreateIndex;
-use tables::internal::{Change, Element, NewOptions, NewSearchIndex, Watched};
+use tables::change::{Change, Element, NewOptions, NewSearchIndex, Watched};
 use tables::{Error, Result};
 
 impl Parser<'_> {

@@ -14,7 +14,7 @@ use query::Query;
 use std::collections::BTreeSet;
 use tables::Error;
 use tables::Result;
-use tables::internal::{ANY_TERM, Grams, TokenList, Tokenizer, grams, term_key};
+use tables::search::{ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key};
 use words::{folded, without_markup, words};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -9,7 +9,7 @@ use super::words::words;
 use crate::functions::out_of_range;
 use std::cmp::Reverse;
 use tables::Result;
-use tables::internal::{ANY_TERM, TokenList};
+use tables::search::{ANY as ANY_TERM, TokenList};
 
 /// The distance of an `AROUND` without a number.
 const DISTANCE: usize = 5;

@@ -55,7 +55,7 @@ pub static SHA256: Function = Function::new("SHA256", hash::<Sha256>).infallible
 pub static SHA512: Function = Function::new("SHA512", hash::<Sha512>).infallible();
 /// `FARM_FINGERPRINT`.
 pub static FARM_FINGERPRINT: Function = Function::new("FARM_FINGERPRINT", |_, of| {
-    Ok(tables::internal::fingerprint(of[0].bytes()?).cast_signed().into())
+    Ok(tables::fingerprint(of[0].bytes()?).cast_signed().into())
 })
 .infallible();
 

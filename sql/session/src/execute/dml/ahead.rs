@@ -14,10 +14,10 @@ use tables::catalog::Access;
 use tables::write::Ahead;
 use txn::client::Conflict;
 
+#[doc(hidden)]
 impl Transaction {
     /// Locks and reads the rows that these statements name by their keys, in one round trip. An
     /// error is left for its statement to find.
-    #[doc(hidden)]
     pub fn read_ahead<'a>(
         &'a self,
         statements: &'a [(&'a Parsed, &'a Params)],

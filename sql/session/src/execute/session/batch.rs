@@ -12,8 +12,8 @@ use crate::query::result::{Command, ResultSet};
 use language::postgres::ddl;
 use std::sync::Arc;
 use tables::Result;
-use tables::internal::Change;
-use tables::internal::Plan;
+use tables::change::Change;
+use tables::change::Plan;
 
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {

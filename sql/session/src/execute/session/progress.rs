@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
-use tables::internal::Change;
+use tables::change::Change;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
 use truetime::Timestamp;
@@ -58,7 +58,7 @@ impl Session {
         let schema = &self.database.schema;
         let samples = &self.database.engine.activity.samples;
         let Some(watcher) = &self.job_watcher else {
-            return tables::internal::run(schema, changes, None, on_effect, commits).await;
+            return tables::batch::run(schema, changes, None, on_effect, commits).await;
         };
         let filled = changes.iter().filter_map(|change| match change {
             Change::CreateSearchIndex(new) => Some(&new.index.table),
@@ -82,6 +82,6 @@ impl Session {
                 total: table.and_then(|table| samples.rows(schema.prefix(), table)),
             })
         };
-        tables::internal::run(schema, changes, Some(&on_progress), on_effect, commits).await
+        tables::batch::run(schema, changes, Some(&on_progress), on_effect, commits).await
     }
 }

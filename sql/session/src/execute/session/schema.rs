@@ -17,7 +17,7 @@ use std::sync::Arc;
 use tables::Error;
 use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::{Change, Plan};
+use tables::change::{Change, Plan};
 use txn::client::Retryable;
 
 /// How often a statement with a transaction of its own runs again after an abort.

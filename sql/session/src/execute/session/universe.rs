@@ -9,7 +9,7 @@ use crate::query::{NO_PARAMS, Params};
 use tables::Error;
 use tables::Result;
 use tables::catalog::Dialect;
-use tables::internal::{Change, Element};
+use tables::change::{Change, Element};
 use tables::postgres::SqlState;
 
 impl Session {
@@ -91,7 +91,7 @@ impl Session {
                     placement::set_options(&self.database, set, &NO_PARAMS).await?;
                 }
                 let change = [Change::SetOptions(Element::Database, options.clone())];
-                let made = tables::internal::run(
+                let made = tables::batch::run(
                     &databases.schema_of(prefix).await?,
                     &change,
                     None,

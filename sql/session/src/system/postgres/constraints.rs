@@ -7,7 +7,7 @@ use scalar::Datum;
 use scalar::postgres::strings::quote_ident;
 use tables::catalog::clauses::{Deferral, IndexPart, Shape};
 use tables::catalog::{ForeignKey, Phase, Table};
-use tables::internal::{Options, Vectors};
+use tables::catalog::{Options, Vectors};
 use tables::postgres::{Declared, default_name, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[

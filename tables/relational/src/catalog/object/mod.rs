@@ -272,7 +272,6 @@ impl Object {
     }
 
     /// Returns the property graph, if the object is one.
-    #[doc(hidden)]
     pub fn graph(&self) -> Option<&Graph> {
         if let ObjectKind::Graph(graph) = &self.kind { Some(graph) } else { None }
     }
@@ -444,7 +443,6 @@ impl Objects {
     }
 
     /// Whether `default_sequence_kind` is set.
-    #[doc(hidden)]
     pub fn reverses_bits(&self) -> bool {
         self.options().iter().any(|(name, _)| name == super::options::DEFAULT_SEQUENCE_KIND)
     }

@@ -110,7 +110,6 @@ impl Writer<'_> {
     /// # Errors
     /// The same as for [`insert`](Self::insert). `AlreadyExists` if two rows in `rows` have the
     /// same values in the index.
-    #[doc(hidden)]
     pub async fn insert_or_find_by(
         &mut self,
         table: &Arc<Table>,

@@ -14,7 +14,6 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The same as for [`delete`](Self::delete) and [`insert`](Self::insert).
-    #[doc(hidden)]
     pub async fn delete_and_insert(
         &mut self,
         table: &Arc<Table>,
@@ -34,7 +33,6 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// `Schema` if the key would be computed from a column without a value.
-    #[doc(hidden)]
     pub fn check_key_inputs(&self, table: &Table, columns: &[usize]) -> Result<()> {
         let has_value =
             |index: usize| columns.contains(&index) || has_default(&table.columns()[index]);

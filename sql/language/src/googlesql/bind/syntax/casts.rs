@@ -15,7 +15,7 @@ use scalar::functions::json::queries::TEXT_ARROW;
 use scalar::functions::time::conversions::{DATE, TIME_IN_ZONE};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, CastKind, DataType};
-use tables::internal::PLAIN_TYPES;
+use tables::catalog::PLAIN_TYPES;
 use tables::{Error, Result};
 
 /// Binds a cast. With one of GoogleSQL's names of types, `::` returns NULL where `CAST` fails,

@@ -96,7 +96,7 @@ pub(crate) fn has_literal_time(of: &ast::Expr) -> bool {
             }
             matches!(count, ast::Expr::Value(_))
                 && written(count, false).is_some()
-                && unit.is_some_and(|unit| tables::internal::is_unit_of_time(&unit.to_string()))
+                && unit.is_some_and(|unit| tables::catalog::is_unit_of_time(&unit.to_string()))
         }
         _ => false,
     }

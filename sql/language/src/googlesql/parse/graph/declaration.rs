@@ -15,7 +15,8 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
 use tables::catalog::Dialect;
-use tables::internal::{Change, ElementTable, End, Graph, Label, Property};
+use tables::catalog::{ElementTable, End, Graph, Label, Property};
+use tables::change::Change;
 use tables::{Error, Result};
 
 /// Parses what follows `CREATE PROPERTY GRAPH`.
