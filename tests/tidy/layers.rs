@@ -53,7 +53,7 @@ fn crates_name_only_those_below_them() -> Result<()> {
 
 #[test]
 fn modules_of_tables_import_one_way() -> Result<()> {
-    const FOLDER: &str = "tables/relational/src/";
+    const FOLDER: &str = "sql/tables/src/";
     let chapter = read(&format!("{FOLDER}lib.rs"))?;
     let list = chapter.split("```").nth(1).context("the chapter lists no modules")?;
     let order: Vec<&str> = list.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();

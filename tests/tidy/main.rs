@@ -52,7 +52,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("paxos", &[]),
     ("txn", &[]),
     ("placement", &[]),
-    ("tables/relational", &[]),
+    ("sql/tables", &[]),
     ("sql/scalar", &[]),
     ("sql/engine", &[]),
     ("spanserver", &["runtime", "storage"]),
@@ -74,7 +74,7 @@ const IMPURE: &[(&str, &str)] = &[
 ];
 
 /// The only folder whose files may use DataFusion.
-const DATAFUSION_IN: &str = "sql/session/src/scan/";
+const DATAFUSION_IN: &str = "sql/src/scan/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
 
@@ -108,7 +108,7 @@ fn cores_switch_on_their_lints() -> Result<()> {
 #[test]
 fn one_folder_names_datafusion() -> Result<()> {
     let mut findings = Vec::new();
-    for path in sources("sql/session/src")?.iter().filter(|path| !path.starts_with(DATAFUSION_IN)) {
+    for path in sources("sql/src")?.iter().filter(|path| !path.starts_with(DATAFUSION_IN)) {
         findings.extend(check_datafusion(path, &read(path)?));
     }
     report(findings)
@@ -436,7 +436,7 @@ fn purity_rule_fires() {
 #[test]
 fn datafusion_rule_fires() {
     let found = check_datafusion("f.rs", "// datafusion\nuse datafusion::common::Result;");
-    assert_eq!(found, ["f.rs:2: use it in sql/session/src/scan/"]);
+    assert_eq!(found, ["f.rs:2: use it in sql/src/scan/"]);
 }
 
 #[test]

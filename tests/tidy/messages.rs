@@ -19,8 +19,8 @@ const READERS: &[(&str, &str)] = &[
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("spanserver/src/storage/rocks/damage.rs", "RocksDB names a damaged file only in its text"),
     ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),
-    ("sim/world/src/run.rs", "finds the rule that a panic names; a panic is text"),
-    ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
+    ("sim/src/run.rs", "finds the rule that a panic names; a panic is text"),
+    ("node/gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
     ("cli/import/src/file/json.rs", "removes the position from a message of the JSON parser"),
     ("cli/import/src/values/parser.rs", "shows people a cell as their file spells it"),
 ];

@@ -10,7 +10,7 @@ const REPLACES_MACROS: &[&str] =
     &["#[macro_use]\nextern crate meridian_command;", "macro_rules! println"];
 
 /// These print only the traces of simulations, which have no text of users.
-const SIMULATORS: &[&str] = &["sim/world", "sim/sql"];
+const SIMULATORS: &[&str] = &["sim", "cli/scenarios"];
 
 #[test]
 fn commands_print_safely() -> Result<()> {

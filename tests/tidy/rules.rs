@@ -12,7 +12,7 @@ use super::{files, is_test_module, read, report, sources, without_tests};
 const PAGE: &str = "docs/internals/rules.md";
 
 /// The folders whose doc comments users read as rustdoc.
-const READ_BY_USERS: &[&str] = &["client/src", "derive/src"];
+const READ_BY_USERS: &[&str] = &["client/src", "client/derive/src"];
 
 /// Phrases that only look like citations.
 const OTHER_MEANINGS: &[&str] = &[

@@ -1,5 +1,5 @@
 //! Two clients share one database, as two processes would, and each picks up the other's schema
-//! changes (S1). This test uses real groups, locks and clocks. `sql/session/tests/all/schema_leases.rs`
+//! changes (S1). This test uses real groups, locks and clocks. `sql/tests/all/schema_leases.rs`
 //! tests the possible event orderings in simulated time.
 
 use client::{Database, ErrorKind, Session, Universe};

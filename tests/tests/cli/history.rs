@@ -5,7 +5,7 @@ use crate::support::{Universe, meridian, repository, run};
 use std::path::PathBuf;
 
 fn histories() -> Vec<(String, PathBuf)> {
-    let folder = repository().join("history/tests/histories");
+    let folder = repository().join("sim/history/tests/histories");
     let entries = std::fs::read_dir(&folder).expect("the folder of example histories");
     let mut files: Vec<_> = entries.map(|entry| entry.expect("it can be listed").path()).collect();
     files.sort();

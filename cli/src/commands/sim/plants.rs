@@ -75,7 +75,7 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
         Suite::Sickness => ("sickness", "any", Some(SEEDS)),
         Suite::Recovery => ("-", "tests of schedules", None),
         Suite::Kernel | Suite::Everything | Suite::Terms | Suite::Distance => {
-            ("-", "tests of sim/world", None)
+            ("-", "tests of sim", None)
         }
         Suite::RoundTrips => ("-", "check round-trips", None),
         Suite::Schedules => ("-", "postgres-schedules.sh", None),

@@ -44,7 +44,7 @@ fn linked_names_are_defined() -> Result<()> {
 
 #[test]
 fn the_guide_lists_each_error_code() -> Result<()> {
-    let (source, guide) = (read("tables/relational/src/error/code.rs")?, read("docs/use/rust.md")?);
+    let (source, guide) = (read("sql/tables/src/error/code.rs")?, read("docs/use/rust.md")?);
     let lines = source.lines().skip_while(|line| !line.starts_with("pub enum Code"));
     let variants = lines.take_while(|line| *line != "}").filter(|line| !line.contains("///"));
     let mut codes = Vec::from_iter(variants.filter_map(|line| line.trim().strip_suffix(',')));

@@ -144,7 +144,7 @@ async fn old_rows_in_use_stay() {
 /// Runs the examples from the table "Features of Cloud Spanner" in `docs/reference/limits.md`.
 #[tokio::test]
 async fn differences_from_cloud_spanner_are_refused_by_name() {
-    let manual = include_str!("../../../../docs/reference/limits.md");
+    let manual = include_str!("../../../docs/reference/limits.md");
     let (_, section) = manual.split_once("## Features of Cloud Spanner").expect("a section");
     let lines = section.lines().take_while(|line| !line.starts_with('#'));
     let rows: Vec<&str> = lines.filter(|line| line.starts_with("| `")).collect();

@@ -2,7 +2,7 @@
 //!
 //! There is a single test, because a planted fault applies to the whole process.
 
-#[path = "../../../tests/tests/support/seeds.rs"]
+#[path = "../../tests/tests/support/seeds.rs"]
 mod seeds;
 
 use meridian_world::history::Violation;

@@ -62,7 +62,7 @@ fn the_page_of_functions_is_up_to_date() {
             "| `{name}({arguments})` | `{types}` | {help} | `{example}`{result} |\n"
         ));
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/functions.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/functions.md");
     if std::env::var_os("MERIDIAN_WRITE_DOCS").is_some() {
         std::fs::write(path, &page).expect("the page is written");
     }

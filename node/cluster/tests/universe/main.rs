@@ -2,7 +2,7 @@
 //! and port. The servers create the universe, join it, drain, restart and get replaced. Real
 //! processes and faults are covered by the end-to-end tests.
 
-#[path = "../../../tests/tests/support/skip.rs"]
+#[path = "../../../../tests/tests/support/skip.rs"]
 mod skip;
 
 mod large;

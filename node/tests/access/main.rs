@@ -2,7 +2,7 @@
 //!
 //! The servers run in this process, so that `plants` can put faults into them.
 
-#[path = "../../../../rpc/tests/all/support/certificates.rs"]
+#[path = "../../../proto/rpc/tests/all/support/certificates.rs"]
 #[allow(dead_code, reason = "the tests of `rpc` use the rest")]
 mod certificates;
 mod console;
@@ -12,7 +12,7 @@ mod listeners;
 mod matrix;
 #[cfg(feature = "plants")]
 mod plants;
-#[path = "../../../../tests/tests/support/ports.rs"]
+#[path = "../../../tests/tests/support/ports.rs"]
 mod ports;
 mod postgres;
 mod universe;

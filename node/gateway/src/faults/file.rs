@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn the_example_in_the_documents_is_valid() {
-        let page = include_str!("../../../docs/use/cloud-spanner.md");
+        let page = include_str!("../../../../docs/use/cloud-spanner.md");
         let example = page.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next());
         assert_eq!(parse(example.expect("an example")).expect("valid").len(), 3);
     }

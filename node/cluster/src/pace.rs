@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn the_setting_keeps_its_bytes() {
-        let stored = include_str!("../../tests/levels/6/lease.json").trim();
+        let stored = include_str!("../../../tests/levels/6/lease.json").trim();
         let setting = Setting { lease_ms: 2_500 };
         assert_eq!(serde_json::to_string(&setting).unwrap(), stored);
         assert_eq!(serde_json::from_str::<Setting>(stored).unwrap(), setting);

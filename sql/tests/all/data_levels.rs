@@ -1,7 +1,7 @@
 //! E1: catalog rows keep the encodings of every published level. E7: a table that needs a higher
 //! level for writing is read-only.
 
-#[path = "../../../../tests/levels/samples.rs"]
+#[path = "../../../tests/levels/samples.rs"]
 mod samples;
 
 use crate::fake_groups::{assert_answers, groups, run_script};
@@ -17,7 +17,7 @@ use txn::client::ReadWrite;
 
 #[test]
 fn catalog_rows_of_level_1_keep_their_bytes() {
-    let mut words = Words::of(&[include_str!("../../../../tests/levels/1/words/catalog.txt")]);
+    let mut words = Words::of(&[include_str!("../../../tests/levels/1/words/catalog.txt")]);
     words.check::<u32>("NextId");
     words.check::<Descriptor>("Table");
     words.end();

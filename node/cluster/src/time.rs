@@ -372,8 +372,8 @@ mod tests {
     #[test]
     fn the_file_and_the_row_keep_their_bytes() {
         let levels = [
-            include_str!("../../tests/levels/7/time.txt"),
-            include_str!("../../tests/levels/8/time.txt"),
+            include_str!("../../../tests/levels/7/time.txt"),
+            include_str!("../../../tests/levels/8/time.txt"),
         ];
         let lines = Vec::from_iter(levels.into_iter().flat_map(str::lines));
         for (file, row) in lines.chunks(2).map(|pair| (pair[0], pair[1])) {

@@ -151,7 +151,7 @@ async fn the_samples_of_dropped_tables_and_old_ones_are_deleted() {
 async fn the_stored_form_keeps_its_bytes() {
     let (_groups, database, id) = analyzed(3).await;
     let table = database.catalog().await.by_id(id).expect("exists").clone();
-    let text = include_str!("../../../../tests/levels/samples/row.txt").trim();
+    let text = include_str!("../../../tests/levels/samples/row.txt").trim();
     let pairs = (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16));
     let bytes = pairs.collect::<Result<Vec<u8>, _>>().expect("is hexadecimal");
     let new = samples::read(&database.schema, id).await.expect("reads").expect("is stored");
