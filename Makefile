@@ -35,8 +35,8 @@ lab: build ## all experiments with clocks, and their pages opened in a browser
 
 SITE = $(TARGET)/lab-site
 lab-site: build ## the laboratory's page without a server, in target/lab-site
-	@scripts/wasm.sh rustc -p meridian-lab --crate-type cdylib
-	@"$(PROGRAM)" lab site "$(TARGET)/wasm32-unknown-unknown/site/meridian_lab.wasm" "$(SITE)"
+	@scripts/wasm.sh rustc -p lab --crate-type cdylib
+	@"$(PROGRAM)" lab site "$(TARGET)/wasm32-unknown-unknown/site/lab.wasm" "$(SITE)"
 
 # Uses the site in a browser, and compares each run with that of the program.
 test-site: lab-site
@@ -60,7 +60,7 @@ full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the pac
 	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
 
 tidy:
-	@$(CARGO) test -p meridian-tidy --test tidy -- --quiet
+	@$(CARGO) test -p tidy --test tidy -- --quiet
 
 # `clippy` has the same packages and flags, and so reuses this work.
 clippy-product:
@@ -115,10 +115,10 @@ alone: ## each released library and the program by itself, because other package
 		$(ONCE) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
-SCAN = -p meridian-session -p tests --features tests/datafusion
+SCAN = -p sql --features datafusion
 datafusion: ## `sql::scan`: its tests, example, lints and documentation
 	@$(ENV) && $(SHARED) cargo test --locked --profile once $(SCAN) --test scan
-	@$(ENV) && $(SHARED) cargo run --locked --profile once -p tests --features datafusion --example datafusion
+	@$(ENV) && $(SHARED) cargo run --locked --profile once $(SCAN) --example datafusion
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) $(SCAN) --test scan --example datafusion --no-deps -- -D warnings
 	@$(ENV) && RUSTDOCFLAGS="-D warnings" $(ONCE) cargo doc $(CARGO_FLAGS) $(SCAN) --lib --no-deps
 

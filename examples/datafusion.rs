@@ -1,7 +1,7 @@
 //! A DataFusion program that reads a table of Meridian at one timestamp.
 //!
 //! ```text
-//! cargo run --profile quick -p tests --features datafusion --example datafusion
+//! cargo run --profile quick -p sql --features datafusion --example datafusion
 //! ```
 //!
 //! Such a program depends on `client`, on `datafusion`, and on `sql` with its feature `datafusion`.

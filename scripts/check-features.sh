@@ -28,7 +28,7 @@ published=$(packages -e no-dev -p cli)
 embedded=$(packages -e no-dev -p client --all-features)
 connected=$(packages -e no-dev -p client --no-default-features)
 default=$(packages)
-with_scan=$(packages -p tests --features datafusion)
+with_scan=$(packages -p sql --features datafusion)
 
 rule "the demo has the features of the tests; name each new test dependency in tests/Cargo.toml" \
     "$demo" "$published" -vxF -e "$tests"
@@ -36,7 +36,7 @@ rule "a published binary has no planted faults" "$published" "$demo" -E '[[,]pla
 # `parquet` needs arrow-bit-utils.
 rule "only sql::scan needs DataFusion" "$tests"$'\n'"$default"$'\n'"$embedded" "$with_scan" \
     -P '^(datafusion|arrow(?!-bit-utils))'
-rule "programs compile no fuzzer and no laboratory" "$embedded" "$demo" -E '^meridian-(fuzz|lab) '
+rule "programs compile no fuzzer and no laboratory" "$embedded" "$demo" -E '^(fuzz|lab) '
 for name in rocksdb librocksdb-sys bindgen; do
     rule "only an embedded universe needs $name" "$connected" "$embedded" "^$name "
 done

@@ -30,18 +30,18 @@
 //! | `bench` | measures a universe while its invariants are checked |
 //!
 //! A module defines the flags and the help of its command. The large commands call a crate:
-//! [`meridian_shell`], [`meridian_import`], [`meridian_bench`], [`meridian_check`] and
-//! [`meridian_node`]. All commands open their universe, print and end through
-//! [`meridian_command`]. No protocol is implemented here.
+//! [`shell`], [`import`], [`bench`], [`check`] and
+//! [`node`]. All commands open their universe, print and end through
+//! [`command`]. No protocol is implemented here.
 
 #[macro_use]
-extern crate meridian_command;
+extern crate command;
 
 mod commands;
 mod paths;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use proto::NodeId;
 use proto::level::NEWEST;
 use proto::round_trip::ROUND_TRIP_MAX;
@@ -165,7 +165,7 @@ enum Command {
     Timemaster(commands::timemaster::Arguments),
     /// Measure a universe while its invariants are checked.
     #[command(subcommand)]
-    Bench(meridian_bench::Command),
+    Bench(bench::Command),
     /// Write the man pages and shell completions.
     #[command(hide = true)]
     Pages(commands::pages::Arguments),
@@ -204,7 +204,7 @@ fn main() -> ExitCode {
         Command::Lab(command) => commands::lab::run(command),
         Command::Server(arguments) => block_on(commands::server::run(arguments)),
         Command::Timemaster(arguments) => block_on(commands::timemaster::run(arguments)),
-        Command::Bench(command) => block_on(meridian_bench::run(command)),
+        Command::Bench(command) => block_on(bench::run(command)),
         Command::Pages(arguments) => commands::pages::run(&arguments, Arguments::command()),
     };
     match result {
@@ -227,5 +227,5 @@ fn log_to_standard_error(with_retries: bool) {
 
 /// Runs a command on a new runtime. Tasks that are still running when the command ends are dropped.
 fn block_on(command: impl Future<Output = Result<(), Exit>>) -> Result<(), Exit> {
-    meridian_node::Threads::new("worker").map_err(Exit::failed)?.handle().block_on(command)
+    node::Threads::new("worker").map_err(Exit::failed)?.handle().block_on(command)
 }

@@ -30,7 +30,7 @@
 //!   [`checkers`]: one file per checked property. `step_checks` runs some of the checkers after
 //!   every step. [`plants`]: which checker must detect each planted fault. `probe`: the client
 //!   that checks progress.
-//! - [`stage`]: the world in which an experiment of `meridian-lab` begins.
+//! - [`stage`]: the world in which an experiment of `lab` begins.
 //!   [`controls`]: how an experiment controls a world. [`verdicts`]: violations, which either end a
 //!   run or are collected.
 //! - `surroundings`: the seam for a laboratory's own network and clocks. `recording`: messages and
@@ -45,7 +45,7 @@
 //!
 //! ## What is absent, on purpose
 //! The world does not simulate a write that fails. Cuts reach clients only in worlds with shrunk
-//! sizes. This crate runs no SQL: the scenario `sql` is a [`program`] in `meridian-sim-sql`.
+//! sizes. This crate runs no SQL: the scenario `sql` is a [`program`] in `scenarios`.
 //! Clock errors exceed their bound only in the laboratory, for programs, and in `sickness`.
 
 // A browser has no `timekeeping`, which alone uses some items.

@@ -4,12 +4,12 @@
 
 use bytes::Bytes;
 use futures::FutureExt;
-use meridian_world::history::Violation;
-use meridian_world::options::Options;
-use meridian_world::stage::{Stage, in_turn, key_in};
 use parking_lot::Mutex;
 use proto::plant::plant_fault;
 use proto::{Error, GroupId, NodeId};
+use sim::history::Violation;
+use sim::options::Options;
+use sim::stage::{Stage, in_turn, key_in};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use txn::client::{Client, ClientConfig};

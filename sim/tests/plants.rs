@@ -5,12 +5,12 @@
 #[path = "../../tests/tests/support/seeds.rs"]
 mod seeds;
 
-use meridian_world::history::Violation;
-use meridian_world::options::Options;
-use meridian_world::plants::{DETECTORS, SEEDS};
-use meridian_world::scenario::{Report, Scenario};
-use meridian_world::{run, scenario, terms};
 use proto::plant::{Suite, plant_fault};
+use sim::history::Violation;
+use sim::options::Options;
+use sim::plants::{DETECTORS, SEEDS};
+use sim::scenario::{Report, Scenario};
+use sim::{run, scenario, terms};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
 /// requires that the same seed passes.
@@ -45,7 +45,7 @@ fn every_planted_fault_is_caught() {
         plant_fault(Some(*fault));
         catch(fault.name(), checker, |seed| terms::run(*scenario, seed, false));
     }
-    for fault in meridian_world::plants::of(Suite::Schema) {
+    for fault in sim::plants::of(Suite::Schema) {
         plant_fault(Some(fault));
         let checker =
             if fault == txn::plants::MOVE_REVIVES { "nothing_left" } else { "index_equals_table" };

@@ -3,12 +3,12 @@
 //!
 //! `chosen_seeds` stops as soon as its runs have reached all that. `many_seeds` is a slow test.
 
-use meridian_world::crash_points::Point;
-use meridian_world::operator::Done;
-use meridian_world::run::{self, Summary};
-use meridian_world::scenario::Scenario;
-use meridian_world::tally::Fault;
-use meridian_world::terms;
+use sim::crash_points::Point;
+use sim::operator::Done;
+use sim::run::{self, Summary};
+use sim::scenario::Scenario;
+use sim::tally::Fault;
+use sim::terms;
 
 const SEEDS: u64 = 50;
 /// How many seeds to run for scenarios that disturb leaders at specific points in a commit. They

@@ -5,12 +5,12 @@
 #[path = "../../tests/tests/support/seeds.rs"]
 mod seeds;
 
-use meridian_world::history::Violation;
-use meridian_world::keepers::{self, with_cluster_time};
-use meridian_world::run;
-use meridian_world::scenario::Scenario;
-use meridian_world::sickness::{self, Ailment, episodes};
 use proto::plant::{Fault, Suite, plant_fault};
+use sim::history::Violation;
+use sim::keepers::{self, with_cluster_time};
+use sim::run;
+use sim::scenario::Scenario;
+use sim::sickness::{self, Ailment, episodes};
 
 static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
@@ -52,7 +52,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
         assert_eq!(episodes::caller_leaves(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::swapped_addresses(seed), Ok(()), "seed {seed}");
     }
-    for fault in meridian_world::plants::of(Suite::Sickness) {
+    for fault in sim::plants::of(Suite::Sickness) {
         plant_fault(Some(fault));
         let seed = seeds::search(fault.name(), 100, |seed| expose(fault, seed).is_err());
         plant_fault(None);
@@ -64,7 +64,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
 fn cluster_time_keeps_its_order_unless_a_fault_is_planted() {
     let _turn = TURN.lock();
     run_with_cluster_time(10, 1);
-    for fault in meridian_world::plants::of(Suite::Keepers) {
+    for fault in sim::plants::of(Suite::Keepers) {
         plant_fault(Some(fault));
         seeds::search(fault.name(), 100, |seed| {
             keepers::one(seed, false).is_err_and(|found| found.checker == "cluster_time")

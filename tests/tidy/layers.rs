@@ -14,16 +14,8 @@ const HEADER: &str = "| crate | may use | in its tests also |";
 
 /// All cores except `spanserver`, which needs RocksDB. They must not have heavy dependencies, so
 /// that they build in seconds.
-const CORES: &[&str] = &[
-    "truetime",
-    "proto",
-    "paxos",
-    "txn",
-    "placement",
-    "meridian-relational",
-    "meridian-scalar",
-    "meridian-engine",
-];
+const CORES: &[&str] =
+    &["truetime", "proto", "paxos", "txn", "placement", "tables", "scalar", "engine"];
 const HEAVY: &[&str] = &["tokio", "rocksdb", "datafusion", "sqlparser", "crossbeam"];
 
 /// The rows of the table, by package name.
@@ -158,7 +150,7 @@ fn dependencies<'m>(
 fn manifest_rule_fires() -> Result<()> {
     let page = format!(
         "{HEADER}\n|---|---|---|\n| `paxos` | – | |\n| `txn` | – | |\n\
-         | `sql` | `txn` | `meridian-shell` |\n| `meridian-shell` | all above | |\n"
+         | `sql` | `txn` | `shell` |\n| `shell` | all above | |\n"
     );
     let layers = parse_layers(&page)?;
     let count = |name: &str, sections: &str| -> Result<usize> {
@@ -169,10 +161,10 @@ fn manifest_rule_fires() -> Result<()> {
     assert_eq!(count("sql", "[dev-dependencies]\npaxos.workspace = true")?, 1);
     assert_eq!(count("sql", "[target.'cfg(unix)'.dependencies]\npaxos.workspace = true")?, 1);
     assert_eq!(count("sql", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?, 0);
-    assert_eq!(count("sql", "[dependencies]\nmeridian-shell.workspace = true")?, 1);
-    assert_eq!(count("sql", "[dependencies]\nshell.package = 'meridian-shell'")?, 1);
-    assert_eq!(count("sql", "[dev-dependencies]\nmeridian-shell.workspace = true")?, 0);
-    assert_eq!(count("meridian-shell", "[dependencies]\npaxos.workspace = true")?, 0);
+    assert_eq!(count("sql", "[dependencies]\nshell.workspace = true")?, 1);
+    assert_eq!(count("sql", "[dependencies]\nshell.package = 'shell'")?, 1);
+    assert_eq!(count("sql", "[dev-dependencies]\nshell.workspace = true")?, 0);
+    assert_eq!(count("shell", "[dependencies]\npaxos.workspace = true")?, 0);
     assert!(count("unheard", "").is_err(), "a new crate needs a row");
     Ok(())
 }

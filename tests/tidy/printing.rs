@@ -1,4 +1,4 @@
-//! The rule that the crates of the command print with the macros of `meridian-command`. The standard
+//! The rule that the crates of the command print with the macros of `command`. The standard
 //! macros pass control characters on to the terminal, and panic if the output is closed.
 
 use anyhow::Result;
@@ -6,8 +6,7 @@ use anyhow::Result;
 use super::{code_of, crates, is_test_module, names, read, report, sources, without_tests};
 
 /// The lines that replace the standard macros in a whole crate.
-const REPLACES_MACROS: &[&str] =
-    &["#[macro_use]\nextern crate meridian_command;", "macro_rules! println"];
+const REPLACES_MACROS: &[&str] = &["#[macro_use]\nextern crate command;", "macro_rules! println"];
 
 /// These print only the traces of simulations, which have no text of users.
 const SIMULATORS: &[&str] = &["sim", "cli/scenarios"];

@@ -1,7 +1,7 @@
 //! `--fault '5s n2 drift=2000'`: changes a clock while a command runs.
 
 use client::{ClockChange, ClockChangeError, Clocks, Whose};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 use truetime::spec::parse_duration;

@@ -4,8 +4,8 @@ use crate::{
     append, databases, endure, help, indexes, overhead, peers, queries, read, search, statements,
     streams, sustain, tpcc, transfer, vectors, write,
 };
+use command::exit::Exit;
 use futures::future::LocalBoxFuture;
-use meridian_command::exit::Exit;
 
 /// The subcommands of `meridian bench`.
 #[derive(Debug, clap::Subcommand)]

@@ -5,9 +5,9 @@ use super::load::{Load, each};
 use crate::handle::Handle;
 use clap::{Args, value_parser};
 use client::Databases;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, or_stopped};
-use meridian_command::target::{Opened, Target};
+use command::exit::Exit;
+use command::interrupt::{self, or_stopped};
+use command::target::{Opened, Target};
 use std::sync::Arc;
 use truetime::providers::real_ns;
 

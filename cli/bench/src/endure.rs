@@ -11,8 +11,8 @@ use ::history::file::{Header, Lines, transaction, write_header, write_operation}
 use ::history::{Cell, Ending, Kind, Operation};
 use clap::Args;
 use client::{Database, TimestampBound, Transaction, Universe, params};
-use meridian_command::data::Data;
-use meridian_command::exit::Exit;
+use command::data::Data;
+use command::exit::Exit;
 use proto::TxnId;
 use proto::request::LockMode;
 use sql::{Error, ErrorKind, Row, Value};

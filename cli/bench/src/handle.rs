@@ -1,7 +1,7 @@
 //! Benchmarks use the Rust API, so that they measure what a program gets.
 
 use client::Database;
-use meridian_command::target::Opened;
+use command::target::Opened;
 use std::sync::Arc;
 
 pub(crate) trait Handle {

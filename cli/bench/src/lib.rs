@@ -17,7 +17,7 @@
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
-extern crate meridian_command;
+extern crate command;
 
 mod append;
 mod backend;
@@ -52,7 +52,7 @@ mod write;
 pub use command::{Command, run};
 
 use client::{Database, Error, Transaction};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::{Mutation, MutationKind, Row, Value};
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,9 +2,9 @@
 
 use super::results::Measurement;
 use super::{failed, millis, percentile};
+use command::exit::Exit;
+use command::interrupt::or_stopped;
 use indicatif::ProgressBar;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::or_stopped;
 use sql::Error;
 use std::pin::{Pin, pin};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Measures the processor time of this process and of a server on the same machine.
 
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 use std::{fs, io};

@@ -1,6 +1,6 @@
 //! Writes a file of histories or of certificates while clients run.
 
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;

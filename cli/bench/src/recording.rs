@@ -6,7 +6,7 @@ use ::history::file::{Header, write_header, write_operation};
 use ::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
 use client::{CommitReceipt, Database, Error, Transaction};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use proto::request::{Outcome, ReplyBody};
 use proto::{Key, TxnId};
 use sql::ErrorKind;

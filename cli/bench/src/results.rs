@@ -3,8 +3,8 @@
 use super::processor::ProcessorTime;
 use super::{millis, percentile};
 use clap::Args;
-use meridian_command::exit::Exit;
-use meridian_command::private_files::Replacement;
+use command::exit::Exit;
+use command::private_files::Replacement;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::Write;

@@ -4,9 +4,9 @@ use super::backend::{Backend, Batch, Dataset, Store};
 use super::{Random, failed, millis, percentile};
 use clap::{Args, value_parser};
 use client::params;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, or_stopped};
-use meridian_command::target::Target;
+use command::exit::Exit;
+use command::interrupt::{self, or_stopped};
+use command::target::Target;
 use sql::Value;
 use std::time::{Duration, Instant};
 

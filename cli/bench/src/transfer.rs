@@ -13,11 +13,11 @@ use clap::Args;
 use client::{
     CommitReceipt, Database, Mutation, MutationKind, TimestampBound, Transaction, Universe, params,
 };
+use command::clock::Faults;
+use command::exit::Exit;
+use command::interrupt::{self, or_stopped};
+use command::target::{Counts, Opened, Target};
 use history::certificates::file::{write_entry, write_header};
-use meridian_command::clock::Faults;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, or_stopped};
-use meridian_command::target::{Counts, Opened, Target};
 use proto::TxnId;
 use proto::request::LockMode;
 use serde_json::json;

@@ -2,8 +2,8 @@
 
 use ::history::certificates::file::Lines;
 use ::history::certificates::{Checker, Header, Judgement, Objection};
+use command::exit::Exit;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::exit::Exit;
 use proto::seal::fingerprint;
 use serde_json::{Value, json};
 use std::fs::File;

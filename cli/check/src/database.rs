@@ -1,8 +1,8 @@
 //! `meridian check database`: compares the rows, views and functions of a database with its schema.
 
-use meridian_command::exit::Exit;
-use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::target::{DatabaseChoice, Target};
+use command::exit::Exit;
+use command::output::progress::ProgressDisplay;
+use command::target::{DatabaseChoice, Target};
 use sql::Database;
 
 /// Checks the chosen database.

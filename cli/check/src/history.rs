@@ -2,8 +2,8 @@
 
 use ::history::file::{Header, Lines, Malformed};
 use ::history::{Actor, Checker, Cycle, Judgement, Kind, Story, Violation};
+use command::exit::Exit;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::exit::Exit;
 use serde_json::{Value, json};
 use sim::checkers::conservation;
 use std::fs::File;

@@ -1,10 +1,10 @@
 //! `meridian check indexes`: compares indexes with their tables.
 
 use crate::database::in_database;
-use meridian_command::exit::Exit;
-use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::output::{Format, Heading, Printer};
-use meridian_command::target::{DatabaseChoice, Target};
+use command::exit::Exit;
+use command::output::progress::ProgressDisplay;
+use command::output::{Format, Heading, Printer};
+use command::target::{DatabaseChoice, Target};
 use sql::{Database, Type, Value};
 use std::io;
 

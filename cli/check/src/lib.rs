@@ -15,7 +15,7 @@
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
-extern crate meridian_command;
+extern crate command;
 
 pub mod certificates;
 pub mod database;

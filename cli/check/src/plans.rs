@@ -2,9 +2,9 @@
 
 use super::seeds;
 use client::Universe;
+use command::exit::Exit;
 use fuzz::Summary;
 use fuzz::plans::{self, Settings, Tally};
-use meridian_command::exit::Exit;
 use sim::options::Options;
 use std::ops::Range;
 

@@ -1,8 +1,8 @@
 //! `meridian check queries --postgres`: compares PostgreSQL's dialect with a real PostgreSQL.
 
 use super::seeds;
+use command::exit::Exit;
 use fuzz::postgres::{Answer, Pair, Server};
-use meridian_command::exit::Exit;
 use sql::postgres::{Connection, Start};
 use std::error::Error;
 use std::ops::Range;

@@ -3,8 +3,8 @@
 
 use super::seeds;
 use client::Session;
+use command::exit::Exit;
 use fuzz::{Summary, forms};
-use meridian_command::exit::Exit;
 use std::ops::Range;
 
 /// Runs the check for each seed.

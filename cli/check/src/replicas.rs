@@ -3,10 +3,10 @@
 mod compare;
 pub mod folders;
 
+use command::exit::Exit;
+use command::output::{Format, Heading, Printer};
 use compare::{Line, compare};
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::exit::Exit;
-use meridian_command::output::{Format, Heading, Printer};
 use proto::{GroupId, NodeId};
 use spanserver::storage::{Engine, Pinned, StorageError};
 use sql::{Row, Type, Value, timestamp_text};

@@ -2,8 +2,8 @@
 //! sent one by one.
 
 use super::seeds;
+use command::exit::Exit;
 use fuzz::schemas::{self, Wrap};
-use meridian_command::exit::Exit;
 use proto::level::NEWEST;
 use std::ops::Range;
 

@@ -1,12 +1,12 @@
 //! Runs a check for each seed in a range, in a temporary universe.
 
 use client::Universe;
+use command::data::refused;
+use command::exit::Exit;
+use command::interrupt::ctrl_c;
+use command::temporary::TemporaryFolder;
 use fuzz::Summary;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::data::refused;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::ctrl_c;
-use meridian_command::temporary::TemporaryFolder;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::ops::Range;

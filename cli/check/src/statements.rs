@@ -2,9 +2,9 @@
 //! database.
 
 use super::seeds;
+use command::exit::Exit;
 use fuzz::texts::{self, Sandbox};
 use fuzz::trial::{PATIENCE, watch_panics};
-use meridian_command::exit::Exit;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;

@@ -3,9 +3,9 @@
 
 use super::seeds;
 use super::statements::writer;
+use command::exit::Exit;
 use fuzz::routes::Routes;
 use fuzz::trial::{PATIENCE, watch_panics};
-use meridian_command::exit::Exit;
 use std::ops::Range;
 
 /// Runs the check for each seed.

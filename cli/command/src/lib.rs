@@ -16,7 +16,7 @@
 //! | ends early | [`interrupt`], [`exit`] |
 //!
 //! Results go to standard output, and everything else to standard error. A crate that prints
-//! declares `#[macro_use] extern crate meridian_command`. That replaces the standard `println!` and
+//! declares `#[macro_use] extern crate command`. That replaces the standard `println!` and
 //! `eprintln!` with macros that escape control characters and never panic.
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.

@@ -15,7 +15,7 @@
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
-extern crate meridian_command;
+extern crate command;
 
 mod batches;
 mod columns;
@@ -43,12 +43,12 @@ pub use columns::column_names;
 use batches::{Batch, FileRow};
 use clap::Args;
 use columns::{Columns, Matched, identifier, native_identifier};
+use command::exit::Exit;
+use command::interrupt;
 use file::document::Document;
 use file::rows::{Input, ReadError};
 use futures::future::BoxFuture;
 use load::{Feed, load};
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
 use options::Format;
 use sql::Database;
 use sql::FileTable;
@@ -167,7 +167,7 @@ impl Options {
     /// The name of the table.
     fn table(&self, dialect: sql::catalog::Dialect, keeps_script: bool) -> String {
         let given = self.loading.table.as_deref();
-        let given = given.map(|name| meridian_command::names::in_catalog(dialect, name).to_owned());
+        let given = given.map(|name| command::names::in_catalog(dialect, name).to_owned());
         given.unwrap_or_else(|| {
             let file = self.file.to_string_lossy();
             let file = Path::new(file.strip_suffix(".gz").unwrap_or(&file));

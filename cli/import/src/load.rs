@@ -12,7 +12,7 @@ use crate::report::Report;
 use crate::spool::Cut;
 use crate::write::Writer;
 use crate::{Options, Print, failed, sqlite};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::Database;
 use sql::catalog::Table;
 use std::path::PathBuf;

@@ -29,7 +29,7 @@ impl Rejects {
         if id(path).is_ok_and(|file| id(source).is_ok_and(|source| file == source)) {
             return Err(io::Error::other("this is the imported file"));
         }
-        let mut out = BufWriter::new(meridian_command::private_files::create_file(path)?);
+        let mut out = BufWriter::new(command::private_files::create_file(path)?);
         if let Some(header) = header {
             // The byte-order mark makes the next import read the file as UTF-8, even if --encoding
             // specifies a different encoding.

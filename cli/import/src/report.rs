@@ -162,7 +162,7 @@ impl Report {
         format!(
             "imported {} into {table}{} in {seconds:.1} s ({rate:.0} rows/s): {inserted} \
              inserted, {replaced} replaced{unchanged}, {refused} rejected",
-            meridian_command::output::plural(committed, "row"),
+            command::output::plural(committed, "row"),
             self.repeats.remark()
         )
     }

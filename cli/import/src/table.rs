@@ -8,7 +8,7 @@ use crate::file::document::Document;
 use crate::file::rows::ReadError;
 use crate::pattern;
 use crate::spool::Cut;
-use meridian_command::output::plural;
+use command::output::plural;
 use sql::FileTable;
 use sql::{Error, Field, Row, Type, Value};
 use std::fs::File;

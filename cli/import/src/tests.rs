@@ -7,7 +7,7 @@ use super::file::document::Document;
 use super::file::rows::{Input, ReadError};
 use super::options::{DateOrder, Format, Quote};
 use clap::Parser;
-use meridian_command::output::{Heading, Printer, RowFormat};
+use command::output::{Heading, Printer, RowFormat};
 use proptest::prelude::*;
 use sql::numeric::MAX;
 use sql::{Element, Row, Type, Value};

@@ -6,9 +6,9 @@
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
-use meridian_sim_sql::{CONTROLS, Drill, Plan, SEEDS, run};
 use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
+use scenarios::{CONTROLS, Drill, Plan, SEEDS, run};
 use sim::shrink;
 use std::path::{Path, PathBuf};
 use std::{env, fs};

@@ -1,8 +1,8 @@
 //! `\clock`: shows and changes a universe's clocks.
 
 use client::{ClockChangeError, Clocks, Cluster, ControlReply, ControlRequest, Whose};
-use meridian_command::clock::show;
-use meridian_command::target::{Opened, reports};
+use command::clock::show;
+use command::target::{Opened, reports};
 use std::path::PathBuf;
 use std::sync::Arc;
 use truetime::spec::ClockChange;

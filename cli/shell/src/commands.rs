@@ -7,13 +7,13 @@ use super::{
     ClockView, Next, Shell, ShellError, certificate, copy, describe, help, leaders, summary,
 };
 use crate::settings;
+use command::exit::Exit;
+use command::interrupt::ctrl_c;
+use command::output::{Heading, Printer, RowFormat, Style, escape};
+use command::private_files::{self, Replacement};
+use command::temporary::TemporaryFolder;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::ctrl_c;
-use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
-use meridian_command::private_files::{self, Replacement};
-use meridian_command::temporary::TemporaryFolder;
 use sql::{Row, Type};
 use std::fs;
 use std::io::{self, Write};
@@ -365,10 +365,7 @@ impl Shell {
                 self.session.database().watch(unquoted(stream)).start().await.map_err(failed)?;
             eprintln!("waiting for changes; Ctrl-C stops");
             while let Some(batch) = watch.next().await.map_err(failed)? {
-                meridian_command::output::changes::write(
-                    &mut io::BufWriter::new(io::stdout()),
-                    &batch,
-                )?;
+                command::output::changes::write(&mut io::BufWriter::new(io::stdout()), &batch)?;
             }
             Ok(())
         };

@@ -1,6 +1,6 @@
 //! The files that one statement reads with `FROM 'sales.csv'`.
 
-use meridian_import::Headings;
+use import::Headings;
 use sql::{Code, Error, ErrorKind};
 use sql::{FileTable, Files};
 use std::collections::HashMap;
@@ -37,14 +37,14 @@ impl StatementFiles {
 
 impl Files for StatementFiles {
     fn open(&self, path: &str) -> Result<Arc<dyn FileTable>, Error> {
-        let table = meridian_import::read_table(path, self.headings[0].clone());
+        let table = import::read_table(path, self.headings[0].clone());
         let load = || block_in_place(|| self.runtime.block_on(table));
         let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         read.entry(path.to_owned()).or_insert_with(load).clone()
     }
 
     fn has(&self, path: &str) -> bool {
-        meridian_import::names_files(path)
+        import::names_files(path)
     }
 
     fn column_for(&self, heading: &str) -> Option<String> {

@@ -2,8 +2,8 @@
 //!
 //! A job runs in the background, so it continues while the user decides whether to cancel it.
 
+use command::output::progress::ProgressDisplay;
 use indicatif::HumanCount;
-use meridian_command::output::progress::ProgressDisplay;
 use sql::{JobKind, JobProgress, JobWatcher};
 use std::io::{self, IsTerminal};
 use std::ops::ControlFlow;

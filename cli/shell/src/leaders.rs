@@ -2,7 +2,7 @@
 
 use super::{ClockView, ShellError};
 use client::{GroupId, GroupStatus, NodeId};
-use meridian_command::interrupt::ctrl_c;
+use command::interrupt::ctrl_c;
 use proto::operation::Operation;
 use sql::Database;
 use sql::{Row, Value};

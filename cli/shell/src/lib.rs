@@ -15,7 +15,7 @@
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
-extern crate meridian_command;
+extern crate command;
 
 mod certificate;
 mod clocks;
@@ -39,11 +39,11 @@ mod summary;
 mod variables;
 
 pub use clocks::ClockView;
+use command::interrupt::ctrl_c;
+use command::output::progress::{ProgressDisplay, of_move};
+use command::output::{Heading, Printer, RowFormat, Style, Vertical, escape, plural};
+use import::Headings;
 use jobs::{Decision, JobView};
-use meridian_command::interrupt::ctrl_c;
-use meridian_command::output::progress::{ProgressDisplay, of_move};
-use meridian_command::output::{Heading, Printer, RowFormat, Style, Vertical, escape, plural};
-use meridian_import::Headings;
 use progress::QueryProgress;
 use quotes::{Judge, Policy};
 use screen::Screen;

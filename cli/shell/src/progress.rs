@@ -1,7 +1,7 @@
 //! Shows how many rows a long query has read.
 
+use command::output::progress::ProgressDisplay;
 use indicatif::HumanCount;
-use meridian_command::output::progress::ProgressDisplay;
 use sql::Database;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

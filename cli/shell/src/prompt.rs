@@ -3,10 +3,10 @@
 use super::editor::{self, EditorHelper};
 use super::script::Splitter;
 use super::{Next, Piece, Shell, ShellError, commands, plural};
+use command::exit::Exit;
+use command::interrupt;
+use command::private_files;
 use futures::future::LocalBoxFuture;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::private_files;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
 use rustyline::{DefaultEditor, Editor};

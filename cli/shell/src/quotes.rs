@@ -53,7 +53,7 @@ impl Judge {
 impl QuoteJudge for Judge {
     fn other_names(&self, string: &str, place: Place) -> Vec<String> {
         if place == Place::Compared || is_like_a_heading(string) {
-            meridian_import::column_names(string)
+            import::column_names(string)
         } else {
             Vec::new()
         }

@@ -1,8 +1,8 @@
 //! Shell settings: how results are formatted and where they go.
 
 use clap::ValueEnum;
+use command::output::{RowFormat, Style, Vertical, dialect_named};
 use console::Term;
-use meridian_command::output::{RowFormat, Style, Vertical, dialect_named};
 use sql::catalog::Dialect;
 use sql::read_name;
 use std::fs::File;

@@ -2,11 +2,11 @@
 
 use super::script::{Piece, Splitter};
 use super::{Next, Shell, ShellError};
+use command::exit::Exit;
+use command::input::{Lines, decode};
+use command::interrupt::ctrl_c;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use meridian_command::exit::Exit;
-use meridian_command::input::{Lines, decode};
-use meridian_command::interrupt::ctrl_c;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor};
 use std::path::{Path, PathBuf};

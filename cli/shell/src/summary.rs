@@ -3,8 +3,8 @@
 use super::ShellError;
 use super::files::StatementFiles;
 use super::quotes::Judge;
-use meridian_command::interrupt::ctrl_c;
-use meridian_command::output::Heading;
+use command::interrupt::ctrl_c;
+use command::output::Heading;
 use sql::{Error, Row, Session, Type, Value};
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};

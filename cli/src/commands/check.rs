@@ -6,13 +6,13 @@ mod backup;
 mod help;
 
 use super::sim::parse_seeds;
-use clap::Args;
-use meridian_check::{
+use check::{
     certificates, database, history, indexes, plans, postgres, queries, replicas, round_trips,
     schemas, statements, values,
 };
-use meridian_command::exit::Exit;
-use meridian_command::target::{DatabaseChoice, Target};
+use clap::Args;
+use command::exit::Exit;
+use command::target::{DatabaseChoice, Target};
 use std::ops::Range;
 use std::path::PathBuf;
 

@@ -5,15 +5,15 @@
 mod snapshot;
 
 use clap::Args;
+use command::exit::Exit;
+use command::interrupt;
+use command::names::in_catalog;
+use command::output::plural;
+use command::output::progress::ProgressDisplay;
+use command::output::{Heading, Printer, RowFormat, Style};
+use command::private_files::{self, Replacement};
+use command::target::{DatabaseChoice, Opened, Target};
 use indicatif::HumanCount;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::names::in_catalog;
-use meridian_command::output::plural;
-use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::output::{Heading, Printer, RowFormat, Style};
-use meridian_command::private_files::{self, Replacement};
-use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
 use sql::catalog::{Dialect, Table};
 use sql::timestamp_text;

@@ -3,16 +3,14 @@
 use super::backup;
 use clap::Args;
 use client::Universe;
+use command::caches::Caches;
+use command::data;
+use command::exit::Exit;
+use command::interrupt;
+use command::temporary::TemporaryFolder;
 use futures::FutureExt;
 use gateway::{Faults, Gateway, Origin};
-use meridian_command::caches::Caches;
-use meridian_command::data;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::temporary::TemporaryFolder;
-use meridian_node::{
-    EmulatorPages, Postgres, Threads, embedded_guard, serve_spanner_api, spanner_gateway,
-};
+use node::{EmulatorPages, Postgres, Threads, embedded_guard, serve_spanner_api, spanner_gateway};
 use rpc::{ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;

@@ -1,10 +1,10 @@
 //! `meridian import`: loads a file into a table.
 
 use clap::Args;
-use meridian_command::exit::Exit;
-use meridian_command::output::print_line;
-use meridian_command::target;
-use meridian_import::{Options, import};
+use command::exit::Exit;
+use command::output::print_line;
+use command::target;
+use import::{Options, import};
 
 const AFTER_HELP: &str = "\
 The file is CSV with a header, JSON lines or a JSON array, plain or compressed with gzip; or an

@@ -2,7 +2,7 @@
 
 use clap::{Args, Command};
 use clap_complete::{Shell, generate_to};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

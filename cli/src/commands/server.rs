@@ -2,7 +2,7 @@
 //!
 //! Settings come from flags, environment variables and a file ([`sources`]). A single table lists
 //! all settings ([`fields`]). [`settings`] parses and checks them, and [`print`](mod@print)
-//! displays them. [`meridian_node`] runs the node until one of the [`signals`] arrives. [`logs`]
+//! displays them. [`node`] runs the node until one of the [`signals`] arrives. [`logs`]
 //! formats the node's log.
 
 mod fields;
@@ -18,10 +18,10 @@ mod tests;
 use access::Verifier;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use cluster::StartError;
+use command::exit::Exit;
+use command::password;
 use fields::{CONFIG, FIELDS, Field, Kind};
-use meridian_command::exit::Exit;
-use meridian_command::password;
-use meridian_node::{Error, LOG, Options};
+use node::{Error, LOG, Options};
 use rpc::security::SecurityError;
 use settings::Settings;
 pub use settings::{query_disk, query_memory};
@@ -113,12 +113,10 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         dropped_lines,
         config: cluster::Config { report: Some(std::sync::Arc::new(report)), ..settings.config()? },
     };
-    meridian_node::run(options, Box::pin(stop), Box::new(print_ready)).await.map_err(|error| {
-        match error {
-            Error::Start(error) => refused(error),
-            Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
-            _ => Exit::failed(error),
-        }
+    node::run(options, Box::pin(stop), Box::new(print_ready)).await.map_err(|error| match error {
+        Error::Start(error) => refused(error),
+        Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
+        _ => Exit::failed(error),
     })
 }
 

@@ -3,15 +3,15 @@
 use super::server::{query_disk, query_memory};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use client::Universe;
-use meridian_command::clock::Faults;
-use meridian_command::exit::Exit;
-use meridian_command::output::{RowFormat, dialect_named, print_line, print_message};
-use meridian_command::shadow::read_only;
-use meridian_command::target::{DatabaseChoice, Target};
-use meridian_command::temporary::TemporaryFolder;
-use meridian_import::{Loading, Options, import};
-use meridian_shell::source::{Script, Source, run_script};
-use meridian_shell::{ClockView, Next, Shell, prompt};
+use command::clock::Faults;
+use command::exit::Exit;
+use command::output::{RowFormat, dialect_named, print_line, print_message};
+use command::shadow::read_only;
+use command::target::{DatabaseChoice, Target};
+use command::temporary::TemporaryFolder;
+use import::{Loading, Options, import};
+use shell::source::{Script, Source, run_script};
+use shell::{ClockView, Next, Shell, prompt};
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
@@ -176,14 +176,14 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     memory.set_disk_limit(arguments.query_disk_bytes);
     // Standard output has only the results of a script.
     let print = if is_prompt { print_line } else { print_message };
-    let headings = meridian_import::Headings::default();
+    let headings = import::Headings::default();
     for table in &mut tables {
         table.headings = headings.clone();
         import(&database, table, print).await?;
     }
     // A file comes before a sheet with its name.
     for table in &tables {
-        meridian_import::import_other_sheets(&database, table, print).await?;
+        import::import_other_sheets(&database, table, print).await?;
     }
     let mut shell = Shell::new(database, ClockView::of(&opened), format);
     shell.headings = headings;

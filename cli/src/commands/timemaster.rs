@@ -1,8 +1,8 @@
 //! `meridian timemaster`: serves time to the clocks of nodes.
 
 use clap::{Args, ValueEnum};
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
+use command::exit::Exit;
+use command::interrupt;
 use std::io::{self, ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -3,10 +3,10 @@
 use super::backup::Moment;
 use clap::Args;
 use client::Timestamp;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::output::changes;
-use meridian_command::target::{DatabaseChoice, Opened, Target};
+use command::exit::Exit;
+use command::interrupt;
+use command::output::changes;
+use command::target::{DatabaseChoice, Opened, Target};
 use sql::Code;
 use std::io::{self, BufWriter};
 use std::time::Duration;

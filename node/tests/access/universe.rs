@@ -7,7 +7,7 @@ use access::Verifier;
 use client::{Cluster, ConnectOptions};
 use cluster::config::{Config, Init};
 use futures::FutureExt;
-use meridian_node::{Options, Stop};
+use node::{Options, Stop};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -124,11 +124,8 @@ impl Universe {
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());
         let stopped = stopped.map(|_| Stop { reason: "the test", drain: None });
-        let run = meridian_node::run(
-            options,
-            stopped.boxed(),
-            Box::new(move |text| drop(line.send(text.into()))),
-        );
+        let run =
+            node::run(options, stopped.boxed(), Box::new(move |text| drop(line.send(text.into()))));
         let ended = tokio::spawn(run.map(|ended| ended.expect("the server runs")));
         self.running.insert(node, Running { stop, ended, lines });
     }

@@ -17,7 +17,7 @@
 //! - [`order`] compares values, and writes the byte keys for sorting, grouping and hashing.
 //!
 //! ```
-//! use meridian_scalar::{Call, Context, Datum, Type, functions::casts::CAST};
+//! use scalar::{Call, Context, Datum, Type, functions::casts::CAST};
 //!
 //! let context = Context::new(None, 0, 1);
 //! let call = Call { context: &context, arguments: &[Type::String], result: &Type::Int64 };

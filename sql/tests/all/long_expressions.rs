@@ -170,7 +170,7 @@ async fn a_short_text_may_use_a_deep_view_or_function() {
         run_script(&mut session, &declaration).await;
         #[cfg(feature = "plants")]
         proto::plant::plant_fault(
-            std::env::var_os(PLANTED).map(|_| meridian_session::plants::STACK_IGNORES_VIEWS),
+            std::env::var_os(PLANTED).map(|_| sql::plants::STACK_IGNORES_VIEWS),
         );
         assert_eq!(result_text(&mut session, query).await, "7");
     }

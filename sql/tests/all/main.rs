@@ -4,8 +4,6 @@
 //! - The other files contain the tests that need Rust. Cases that are only statements and answers
 //!   are in `tests/sql/` at the root of the repository.
 
-extern crate meridian_session as sql;
-
 mod access_paths;
 mod bad_input;
 mod cached_plans;

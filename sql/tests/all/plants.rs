@@ -92,7 +92,7 @@ async fn the_forms_of_a_query_catch_faults_of_its_clauses() {
         (language::plants::WITH_IS_OUTER, Symptom::Answer, "a WITH query"),
         (language::plants::WITH_IS_OUTER, Symptom::RowsRead, "a WITH query"),
         (engine::plants::SPILL_DROPS_TIES, Symptom::Answer, "/* spilling */"),
-        (meridian_session::plants::UPSERT_UNFILTERED, Symptom::Answer, "ON CONFLICT"),
+        (sql::plants::UPSERT_UNFILTERED, Symptom::Answer, "ON CONFLICT"),
     ] {
         let is_wanted =
             |found: &Failure| found.symptom == symptom && found.to_string().contains(text);

@@ -1,7 +1,5 @@
 //! Tests `sql::scan` on simulated groups.
 
-extern crate meridian_session as sql;
-
 #[path = "../all/fake_groups"]
 #[allow(dead_code, reason = "the tests of sessions use the rest")]
 mod fake_groups {

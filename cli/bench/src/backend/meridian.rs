@@ -7,7 +7,7 @@ use client::api::{Bind, SessionCalls};
 use client::{
     Database, Error, Mutation, MutationKind, Params, Prepared, Record, Session, StatementKind,
 };
-use meridian_command::target::Opened;
+use command::target::Opened;
 use sql::{Row, split};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

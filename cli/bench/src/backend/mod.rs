@@ -14,9 +14,9 @@ use super::load::each;
 use super::processor::ProcessorTime;
 use clap::Args;
 use client::{Database, Error, Params};
+use command::exit::Exit;
+use command::target::{Opened, Target};
 pub use connection::{Answer, Connection, integer, text};
-use meridian_command::exit::Exit;
-use meridian_command::target::{Opened, Target};
 use sql::{Row, Value};
 use std::sync::Arc;
 

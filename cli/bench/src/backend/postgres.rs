@@ -4,7 +4,7 @@ use super::Batch;
 use super::connection::Answer;
 use bytes::BytesMut;
 use client::Params;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::{ErrorKind, Row, Value};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -9,7 +9,7 @@ pub mod spanner;
 use super::load::Load;
 use super::results::Results;
 use client::Error;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::ErrorKind;
 use std::time::Duration;
 use tonic::Status;

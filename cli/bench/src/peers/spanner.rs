@@ -6,6 +6,8 @@ use super::super::{Random, failed};
 use super::{HEADER, channel, internal_error, print, refused, some_seconds};
 use clap::{Args, value_parser};
 use client::Error;
+use command::exit::Exit;
+use command::interrupt::{self, or_stopped};
 use googleapis_tonic_google_longrunning::google::longrunning::operations_client::OperationsClient;
 use googleapis_tonic_google_longrunning::google::longrunning::{
     GetOperationRequest, Operation, operation,
@@ -20,8 +22,6 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     CommitRequest, CreateSessionRequest, KeySet, Mutation, ReadRequest, ResultSet,
     TransactionOptions, TransactionSelector, commit_request, mutation, transaction_selector,
 };
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, or_stopped};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
 use std::ops::Range;

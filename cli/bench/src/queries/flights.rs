@@ -3,8 +3,8 @@
 use super::{Set, Source};
 use clap::Parser;
 use client::Database;
-use meridian_command::exit::Exit;
-use meridian_import::{Options, import};
+use command::exit::Exit;
+use import::{Options, import};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub async fn load(database: &Arc<Database>, folder: &Path) -> Result<(), Exit> {
         let words = ["--table", table, "--null", "NA"].map(OsString::from);
         let words = words.into_iter().chain([file(folder, table)?.into()]);
         let Import { options } = Import::try_parse_from(words).map_err(Exit::failed)?;
-        import(database, &options, meridian_command::output::print_line).await?;
+        import(database, &options, command::output::print_line).await?;
     }
     Ok(())
 }

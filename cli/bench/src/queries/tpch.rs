@@ -3,7 +3,7 @@
 use super::super::load::each;
 use super::{Set, Source};
 use client::{Database, Error, Mutation, MutationKind};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::Value;
 use std::fmt::Display;
 use std::sync::Arc;

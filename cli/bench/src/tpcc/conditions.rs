@@ -170,7 +170,7 @@ mod tests {
     use super::*;
     use crate::backend::Backend;
     use client::{Params, Universe};
-    use meridian_command::target::Opened;
+    use command::target::Opened;
     use std::collections::BTreeSet;
 
     /// Statements that change one row in each district or warehouse, with the conditions that they

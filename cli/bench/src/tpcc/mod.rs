@@ -17,8 +17,8 @@ use super::{Random, failed};
 use crate::load;
 use clap::{Args, value_parser};
 use client::{Error, Params};
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::{self, or_stopped};
+use command::exit::Exit;
+use command::interrupt::{self, or_stopped};
 use population::Scale;
 use std::time::{Duration, Instant};
 use terminal::{Finished, Terminal};
@@ -198,7 +198,7 @@ impl Phase {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use meridian_command::target::Opened;
+    use command::target::Opened;
 
     #[test]
     fn the_last_line_sums_up_all_transactions() {

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
     use crate::backend::Backend;
     use client::Universe;
-    use meridian_command::target::Opened;
+    use command::target::Opened;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn all_transactions_keep_the_tables_consistent() {

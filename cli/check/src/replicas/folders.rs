@@ -1,7 +1,7 @@
 //! Opens the folders that hold the replicas to compare. The folders belong either to a
 //! single-process universe or to a cluster's servers.
 
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use proto::NodeId;
 use proto::level::NEWEST;
 use spanserver::storage::Rocks;

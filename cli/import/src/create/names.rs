@@ -8,7 +8,7 @@ use crate::file::objects::Objects;
 use crate::file::rows::Remarks;
 use crate::options::{Format, Quote};
 use crate::values::guess::is_data;
-use meridian_command::input::Lines;
+use command::input::Lines;
 use sql::Type;
 use sql::catalog::quoted_name;
 use std::collections::HashSet;

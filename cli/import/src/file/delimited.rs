@@ -6,7 +6,7 @@ use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
 use crate::values::guess::{is_data, is_number_or_truth, may_be};
-use meridian_command::input::Lines;
+use command::input::Lines;
 use std::sync::Arc;
 
 pub struct DelimitedRows {

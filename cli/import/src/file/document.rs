@@ -6,7 +6,7 @@ use super::parquet::ParquetRows;
 use super::source::{Progress, Source};
 use super::workbook::{Sheet, Workbook};
 use crate::options::Format;
-use meridian_command::input::{Lines, decode};
+use command::input::{Lines, decode};
 use serde::de::IgnoredAny;
 use std::io;
 use std::path::Path;

@@ -8,7 +8,7 @@ use super::document::unreadable;
 use super::objects::{Object, Objects};
 use super::records::{NOT_UTF8, RECORD_BYTES_MAX};
 use super::rows::{ReadError, RejectedRow};
-use meridian_command::input::{Line, Lines};
+use command::input::{Line, Lines};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Deserializer;
 use std::io::{self, BufRead};

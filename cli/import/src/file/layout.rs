@@ -13,7 +13,7 @@ use super::{header, json};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
 use crate::values::guess::is_data;
-use meridian_command::input::{Line, Lines};
+use command::input::{Line, Lines};
 use std::cmp::Reverse;
 use std::io::Cursor;
 

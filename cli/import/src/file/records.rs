@@ -5,8 +5,8 @@
 //! that a stray quote affects only one line, not the rest of the file.
 
 use super::cells::{Cells, Kind};
+use command::input::{Line, Lines};
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
-use meridian_command::input::{Line, Lines};
 use std::io;
 
 /// Maximum record size, in bytes. A longer record probably has an unclosed quote.

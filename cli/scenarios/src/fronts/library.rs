@@ -89,6 +89,6 @@ async fn import(call: &Call<'_>, rows: &[(Key, Row)]) -> Result<Ending, Stop> {
     // A sorted batch is split after a refusal, and only notes are never refused.
     let is_sorted = table == Table::Notes;
     let table = catalog.table(table.name())?;
-    Box::pin(meridian_import::write_converted(&call.database, table, rows, is_sorted)).await?;
+    Box::pin(import::write_converted(&call.database, table, rows, is_sorted)).await?;
     Ok(Ending::Done)
 }

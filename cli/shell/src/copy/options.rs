@@ -3,7 +3,7 @@
 use super::{Delimited, Form};
 use crate::ShellError;
 use crate::commands::{format_of, unquoted};
-use meridian_command::output::RowFormat;
+use command::output::RowFormat;
 use sql::CopyFile;
 use sql::catalog::Dialect;
 use sql::parts_in;

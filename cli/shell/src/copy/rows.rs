@@ -1,7 +1,7 @@
 //! Writes and reads the rows of a file in a format of PostgreSQL's `COPY`.
 
 use crate::{Shell, ShellError};
-use meridian_command::interrupt::ctrl_c;
+use command::interrupt::ctrl_c;
 use sql::CopyFile;
 use sql::{Code, Error, Field, ResultSet, Value};
 use std::fs::File;
@@ -98,7 +98,7 @@ pub fn is_text(path: &str, names: &[String]) -> bool {
     let Some(Ok(file)) = Path::new(path).is_file().then(|| File::open(path)) else { return false };
     let mut line = String::new();
     let read = BufReader::new(file.take(PIECE_BYTES)).read_line(&mut line);
-    let plain = meridian_import::column_for;
+    let plain = import::column_for;
     let is_name = |cell: String| names.iter().any(|name| plain(name).as_ref() == Some(&cell));
     let has_width = names.len() > 1 && line.split('\t').count() == names.len();
     read.is_ok_and(|count| {

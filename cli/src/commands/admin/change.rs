@@ -6,9 +6,9 @@
 //! affected group. That leader may fail to hand over, so the client repeats the request.
 
 use super::Wait;
+use command::exit::Exit;
+use command::interrupt::ctrl_c;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::exit::Exit;
-use meridian_command::interrupt::ctrl_c;
 use meridian_status::cluster_state::ClusterState;
 use meridian_status::gather::{Control, collect};
 use meridian_status::warnings::names;

@@ -5,10 +5,10 @@
 
 use clap::Args;
 use client::GroupStatus;
+use command::exit::Exit;
+use command::interrupt;
+use command::target::{Opened, Target};
 use futures::future::join_all;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::target::{Opened, Target};
 use proto::operation::Operation;
 use proto::units;
 use proto::{GroupId, NodeId, Slot};

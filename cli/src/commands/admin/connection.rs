@@ -4,9 +4,9 @@
 use access::Question;
 use clap::Args;
 use client::ConnectError;
+use command::exit::Exit;
+use command::target::Tls;
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_command::exit::Exit;
-use meridian_command::target::Tls;
 use meridian_status::gather::{Control, Nodes};
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::{Call, Readiness};

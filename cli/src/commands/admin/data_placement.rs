@@ -1,17 +1,17 @@
 //! Data placement commands: `placement`, `why`, `hot`, `move-directory`.
 
 use super::Connection;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::output::progress::{ProgressDisplay, of_move};
-use meridian_command::output::{Format, Heading, Printer};
-use meridian_command::target::{Opened, Target};
-use meridian_shell::{ClockView, Piece, Shell, ShellError};
+use command::exit::Exit;
+use command::interrupt;
+use command::output::progress::{ProgressDisplay, of_move};
+use command::output::{Format, Heading, Printer};
+use command::target::{Opened, Target};
 use meridian_status::gather::Control;
 use proto::GroupId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::Members;
 use proto::universe::{NodeState, PlacementOptions, Replicas, UniverseMap};
+use shell::{ClockView, Piece, Shell, ShellError};
 use sql::{Type, Value};
 use std::collections::BTreeMap;
 use std::io::{self, Write};

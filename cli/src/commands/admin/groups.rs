@@ -1,7 +1,7 @@
 //! `meridian admin groups` and `meridian admin group N` for a cluster.
 
 use super::replicas::{self, int};
-use meridian_command::output::{Format, Heading, Printer};
+use command::output::{Format, Heading, Printer};
 use meridian_status::cluster_state::{ClusterState, Group, Replica, Role};
 use meridian_status::warnings::names;
 use proto::NodeId;

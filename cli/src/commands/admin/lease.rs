@@ -3,7 +3,7 @@
 use super::connection::Connect;
 use access::Question;
 use cluster::PaceReport;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use proto::units;
 use std::io::{self, Write};
 use std::time::Duration;

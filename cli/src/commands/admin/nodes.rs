@@ -1,6 +1,6 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
-use meridian_command::output::{Format, Heading, Printer};
+use command::output::{Format, Heading, Printer};
 use meridian_status::cluster_state::ClusterState;
 use proto::NodeId;
 use proto::units;

@@ -1,6 +1,6 @@
 //! Prints the replicas of an in-process universe, one per line.
 
-use meridian_command::output::{Format, Heading, Printer};
+use command::output::{Format, Heading, Printer};
 use proto::request::GroupStatus;
 use serde_json::json;
 use sql::{Row, Type, Value, timestamp_text};

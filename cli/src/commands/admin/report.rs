@@ -2,8 +2,8 @@
 
 use super::{Connect, status};
 use access::Question;
+use command::exit::Exit;
 use futures::future::join_all;
-use meridian_command::exit::Exit;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Cursor, Write};

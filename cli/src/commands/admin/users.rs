@@ -3,9 +3,9 @@
 
 use access::{Change, NewUser, Rank, Request, Verifier};
 use clap::Args;
-use meridian_command::exit::Exit;
-use meridian_command::password;
-use meridian_command::target::Target;
+use command::exit::Exit;
+use command::password;
+use command::target::Target;
 use std::path::PathBuf;
 
 pub const AFTER_HELP: &str = "\

@@ -3,8 +3,8 @@
 use super::Connect;
 use super::connection::Connection;
 use access::Question;
+use command::exit::Exit;
 use futures::future::join_all;
-use meridian_command::exit::Exit;
 use meridian_status::cluster_state::Condition;
 use meridian_status::gather::Nodes;
 use proto::NodeId;

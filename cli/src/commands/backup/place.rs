@@ -4,7 +4,7 @@ use super::refused;
 use crate::paths;
 use backup::Store;
 use clap::Args;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use meridian_stores::{SCHEME, is_url};
 use serde::{Deserialize, Serialize};
 use std::io;

@@ -6,7 +6,7 @@ use crate::commands::backup::{line, refused};
 use crate::commands::restore;
 use backup::{open_all, span_text};
 use clap::Args;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 
 pub const AFTER_HELP: &str = "\
 This command compares the SHA-256 of each file with backup.json. When a file is missing or damaged,

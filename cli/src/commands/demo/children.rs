@@ -6,7 +6,7 @@
 //! process, which then stops the servers.
 
 use super::plan::{Folder, Node, Plan};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::io::{BufRead, BufReader};
@@ -190,7 +190,7 @@ impl Drop for Children {
 /// could change its settings.
 fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result<Server> {
     let log = folder.log(node.number);
-    let out = meridian_command::private_files::append_to(&log)?;
+    let out = command::private_files::append_to(&log)?;
     let log_begin = out.metadata()?.len();
     let mut command = Command::new(binary);
     for (name, _) in std::env::vars_os() {

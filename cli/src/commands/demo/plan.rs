@@ -1,7 +1,7 @@
 //! The demo's nodes, with their ports and folders.
 
 use super::{Arguments, Regions};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use serde::{Deserialize, Serialize};
 use spanserver::storage::folder::create_folder;
 use std::fs;

@@ -13,7 +13,7 @@ impl Regions {
     /// Each region, and its one-way delays to all regions in microseconds.
     fn rows(self) -> &'static [(&'static str, &'static [i64])] {
         match self {
-            Regions::ThreeContinents => meridian_lab::THREE_CONTINENTS,
+            Regions::ThreeContinents => lab::THREE_CONTINENTS,
         }
     }
 

@@ -2,7 +2,7 @@
 //! beyond the retention period.
 
 use client::TimestampBound;
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use sql::{Database, ReadOnlyTransaction};
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Progress bars for experiments. Ctrl-C stops the experiments at their next step.
 
+use command::interrupt;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
-use meridian_command::interrupt;
-use meridian_lab::Progress;
+use lab::Progress;
 use std::io::IsTerminal;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,8 +1,8 @@
 //! `meridian lab run --export`: writes the records of a run.
 
-use meridian_command::output::{Heading, Printer, RowFormat};
-use meridian_lab::report::files::write_file;
-use meridian_lab::{Failure, Field, Records, Sheet};
+use command::output::{Heading, Printer, RowFormat};
+use lab::report::files::write_file;
+use lab::{Failure, Field, Records, Sheet};
 use sql::{Type, Value};
 use std::path::Path;
 use std::{fs, io};

@@ -1,10 +1,10 @@
 //! The files of `meridian lab`: scenarios in, reports out.
 
-use meridian_command::exit::Exit;
-use meridian_command::input::decode;
-use meridian_lab::report::files::{write_file, write_study};
-use meridian_lab::study::Study;
-use meridian_lab::{FILE_BYTES_MAX, Question, Sweep, TEMPLATE};
+use command::exit::Exit;
+use command::input::decode;
+use lab::report::files::{write_file, write_study};
+use lab::study::Study;
+use lab::{FILE_BYTES_MAX, Question, Sweep, TEMPLATE};
 use std::fs::{self, File};
 use std::io::{self, Cursor, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ pub fn new_scenario(path: &Path) -> Result<(), Exit> {
 pub fn write_site(simulator: &Path, folder: &Path) -> Result<(), Exit> {
     let bytes = fs::read(simulator)
         .map_err(|error| Exit::failed(format!("cannot read {}: {error}", simulator.display())))?;
-    for (name, _, text) in meridian_lab::page::files(None, Some(&bytes)) {
+    for (name, _, text) in lab::page::files(None, Some(&bytes)) {
         println!("written   {}", write_file(folder, name, &text).map_err(Exit::failed)?.display());
     }
     Ok(())

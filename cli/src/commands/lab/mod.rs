@@ -7,12 +7,12 @@ mod print;
 
 use bars::{Bar, Bars};
 use clap::Args;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_lab::report::files::write_index;
-use meridian_lab::study::Study;
-use meridian_lab::{self as lab, Experiment, Report};
-use meridian_lab::{Curve, Failure, Question, Records, Sink, Sweep, experiments};
+use command::exit::Exit;
+use command::interrupt;
+use lab::report::files::write_index;
+use lab::study::Study;
+use lab::{self as lab, Experiment, Report};
+use lab::{Curve, Failure, Question, Records, Sink, Sweep, experiments};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpListener};
@@ -213,7 +213,7 @@ fn serve(file: Option<&str>, port: u16) -> Result<(), Exit> {
     })?;
     let stop = interrupt::ctrl_c();
     println!("The laboratory is at http://{}/ (Ctrl-C ends it)", listener.local_addr()?);
-    meridian_lab::serve::run(listener, opening, stop).map_err(Exit::failed)
+    lab::serve::run(listener, opening, stop).map_err(Exit::failed)
 }
 
 /// The experiment or file with this name, and the name of its report's folder.

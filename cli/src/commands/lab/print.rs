@@ -1,12 +1,12 @@
 //! Terminal output for `meridian lab`.
 
 use super::Ended;
-use meridian_command::exit::Exit;
-use meridian_command::output::{Format, Heading, Printer};
-use meridian_lab::experiments;
-use meridian_lab::report::Table;
-use meridian_lab::study::{Study, Verdict};
-use meridian_lab::{self as lab, Experiment, Parameter, Report};
+use command::exit::Exit;
+use command::output::{Format, Heading, Printer};
+use lab::experiments;
+use lab::report::Table;
+use lab::study::{Study, Verdict};
+use lab::{self as lab, Experiment, Parameter, Report};
 use sql::{Type, Value};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

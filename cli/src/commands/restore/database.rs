@@ -3,11 +3,11 @@
 use super::reporter;
 use crate::commands::backup::{per_second, refused};
 use backup::{Chain, text};
+use command::exit::Exit;
+use command::interrupt;
+use command::output::progress::ProgressDisplay;
+use command::target::Opened;
 use indicatif::HumanCount;
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::target::Opened;
 use meridian_stores::catalog;
 use sql::catalog::Statements;
 use sql::catalog::transfer::without_policies;

@@ -5,10 +5,10 @@
 
 use super::database::{Chosen, failed};
 use backup::text;
+use command::exit::Exit;
+use command::names::in_catalog;
+use command::target::Opened;
 use indicatif::HumanCount;
-use meridian_command::exit::Exit;
-use meridian_command::names::in_catalog;
-use meridian_command::target::Opened;
 use sql::catalog::{Catalog, Dialect, Statements, Table};
 use sql::{Database, Error, Mutation, MutationKind};
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub async fn write(
     let definition = Statements::new(&catalog).table_and_indexes(table).join(";\n");
     println!(
         "restored table {new_name} with {}, as of {}",
-        meridian_command::output::plural(HumanCount(rows), "row"),
+        command::output::plural(HumanCount(rows), "row"),
         text(chosen.saved.at)
     );
     eprintln!(

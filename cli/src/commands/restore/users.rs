@@ -4,8 +4,8 @@ use super::Arguments;
 use super::database::failed;
 use access::{Reply, Request};
 use backup::Extras;
-use meridian_command::exit::Exit;
-use meridian_command::target::Opened;
+use command::exit::Exit;
+use command::target::Opened;
 
 /// Restores the users before any row, or refuses to expose the rows of a protected universe.
 pub async fn prepare(arguments: &Arguments, opened: &Opened, extras: &Extras) -> Result<(), Exit> {

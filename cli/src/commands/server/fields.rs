@@ -385,5 +385,5 @@ pub fn find(name: &str) -> Option<&'static Field> {
 
 /// Returns `did you mean …` if a known name is similar to the given one.
 pub fn suggestion(written: &str, names: &[&str]) -> Option<String> {
-    meridian_lab::nearest(written, names).map(|near| format!("did you mean {near}?"))
+    lab::nearest(written, names).map(|near| format!("did you mean {near}?"))
 }

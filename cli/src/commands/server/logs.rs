@@ -13,9 +13,9 @@
 
 use super::report::Report;
 use super::settings::{LogForm, Settings};
-use meridian_command::exit::Exit;
-use meridian_command::output::{escape, escape_json};
-use meridian_node::DroppedLines;
+use command::exit::Exit;
+use command::output::{escape, escape_json};
+use node::DroppedLines;
 use serde_json::{Map, Value, json};
 use spanserver::runtime::say_last;
 use std::backtrace::Backtrace;

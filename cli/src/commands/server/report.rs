@@ -18,7 +18,7 @@ const LINE_CHARS_MAX: usize = 1_000;
 const OPEN_CRATES: [&str; 3] = ["rpc", "spanserver", "truetime"];
 #[rustfmt::skip]
 const OPEN_TARGETS: [&str; 16] = [
-    meridian_node::LOG, "cluster::adopt", "cluster::background", "cluster::driver", "cluster::folder_level",
+    node::LOG, "cluster::adopt", "cluster::background", "cluster::driver", "cluster::folder_level",
     "cluster::handler", "cluster::heartbeat", "cluster::host", "cluster::join", "cluster::level",
     "cluster::map_cache", "cluster::pace", "cluster::reserve", "cluster::root", "cluster::server::start",
     "cluster::time",

@@ -3,8 +3,8 @@
 use super::fields::{FIELDS, Field, find};
 use super::sources::{Effective, Source, SourcedValue};
 use cluster::config::{Config, Init};
+use command::exit::Exit;
 use gateway::Origin;
-use meridian_command::exit::Exit;
 use rpc::security::{Security, SecurityError};
 use spanserver::storage::CacheLimits;
 use std::path::PathBuf;
@@ -100,7 +100,7 @@ impl Settings {
             pg_isolation: parser.optional("pg-isolation", sql::postgres::isolation_level)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
             query_disk: parser.required("query-disk-mib", query_disk)?,
-            caches: meridian_command::caches::divide(
+            caches: command::caches::divide(
                 parser.required("cache-mib", query_memory)?,
                 parser.required("row-cache-percent", row_cache_percent)?,
             ),

@@ -1,8 +1,8 @@
 //! The events that stop a server: Ctrl-C, SIGTERM, and the end of its parent process.
 
-use meridian_command::exit::Exit;
-use meridian_command::interrupt;
-use meridian_node::{LOG, Stop};
+use command::exit::Exit;
+use command::interrupt;
+use node::{LOG, Stop};
 use std::future::pending;
 use std::io::{self, Read};
 use std::process;

@@ -1,7 +1,7 @@
 //! The sources of settings, highest priority first: flags, environment, file, defaults.
 
 use super::fields::{CONFIG, FIELDS, Field, Kind, PREFIX, find, suggestion};
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -132,7 +132,7 @@ pub fn unknown_variables(environment: &Environment) -> Vec<String> {
     unknown
         .filter(|name| !names.contains(name) && **name != config)
         .filter_map(|name| {
-            let near = meridian_lab::nearest(name, &names)?;
+            let near = lab::nearest(name, &names)?;
             Some(format!("unknown variable {PREFIX}{name}; did you mean {PREFIX}{near}?"))
         })
         .collect()

@@ -5,14 +5,14 @@ mod print;
 mod scenario;
 
 use clap::Args;
+use command::exit::Exit;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_command::exit::Exit;
-use meridian_sim_sql::{Drill, LONG_RUN};
 use parking_lot::Mutex;
 use print::ScenarioResult;
 use proto::TxnId;
 use proto::plant::Fault;
 use scenario::AnyScenario;
+use scenarios::{Drill, LONG_RUN};
 use sim::history::Violation;
 use sim::run::{self, Summary};
 use sim::scenario::Scenario;

@@ -1,6 +1,6 @@
 //! The faults that `meridian sim --plant` can plant.
 
-use meridian_command::exit::Exit;
+use command::exit::Exit;
 use proto::plant::{Fault, Suite};
 use sim::plants::{DETECTORS, SEEDS};
 
@@ -61,9 +61,8 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
     if let Some(detector) = DETECTORS.iter().find(|detector| detector.fault == fault) {
         return (detector.scenario.name(), detector.checker, Some(SEEDS));
     }
-    if let Some((_, checker)) = meridian_sim_sql::CONTROLS.iter().find(|(known, _)| *known == fault)
-    {
-        return ("everything", checker, Some(meridian_sim_sql::SEEDS));
+    if let Some((_, checker)) = scenarios::CONTROLS.iter().find(|(known, _)| *known == fault) {
+        return ("everything", checker, Some(scenarios::SEEDS));
     }
     match fault.suite() {
         Suite::Schema => ("schema", "index_equals_table", Some(SEEDS)),
@@ -109,7 +108,7 @@ mod tests {
     fn faults_above_the_kernel_belong_to_suites_that_see_them() {
         for fault in ABOVE_THE_KERNEL.concat() {
             use Suite::{Access, Queries, Recovery, RoundTrips, Schedules, Threads};
-            let is_control = meridian_sim_sql::CONTROLS.iter().any(|(known, _)| *known == fault);
+            let is_control = scenarios::CONTROLS.iter().any(|(known, _)| *known == fault);
             assert!(
                 is_control
                     || matches!(

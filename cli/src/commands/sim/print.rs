@@ -1,7 +1,7 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
 use super::scenario::AnyScenario;
-use meridian_sim_sql::Pair;
+use scenarios::Pair;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;

@@ -1,7 +1,7 @@
 //! The scenarios that `meridian sim` can run.
 
-use meridian_sim_sql::{Drill, Pairs, Plan};
 use parking_lot::Mutex;
+use scenarios::{Drill, Pairs, Plan};
 use sim::history::Violation;
 use sim::scenario::{Report, Scenario};
 use sim::sickness;
@@ -73,9 +73,9 @@ impl AnyScenario {
                 })
             }
             AnyScenario::Drill(drill) => {
-                simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
+                simplest(Plan::of_drill(drill, seed), trace, scenarios::run)
             }
-            AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
+            AnyScenario::Everything => simplest(Plan::draw(seed), trace, scenarios::run),
             AnyScenario::Size | AnyScenario::Keepers | AnyScenario::Sickness => {
                 Some((self.options(seed), self.run(seed, trace, &Mutex::default()).err()?))
             }
@@ -86,9 +86,9 @@ impl AnyScenario {
     pub fn run(self, seed: u64, trace: bool, pairs: &Mutex<Pairs>) -> Result<Report, Violation> {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
-            AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
+            AnyScenario::Drill(drill) => scenarios::run(&Plan::of_drill(drill, seed), trace),
             AnyScenario::Everything => {
-                let (report, met) = meridian_sim_sql::run_counting(&Plan::draw(seed), trace)?;
+                let (report, met) = scenarios::run_counting(&Plan::draw(seed), trace)?;
                 pairs.lock().add(met);
                 Ok(report)
             }

@@ -121,7 +121,7 @@ pub async fn arrays_of_structs_are_rows(db: Arc<Database>) {
     let refused = found[0].rows::<Order>("n").expect_err("it has no rows");
     assert_eq!(
         refused.message(),
-        "column `n` has a value of type INT64 that is no alloc::vec::Vec<meridian_relational::value::values::Value>"
+        "column `n` has a value of type INT64 that is no alloc::vec::Vec<tables::value::values::Value>"
     );
     let refused = rows::<Customer>(&db, "SELECT 'Bob' AS name, [1] AS orders").await;
     let refused = refused.expect_err("numbers are no rows");

@@ -6,7 +6,7 @@ use crate::host::{Statement, statistics};
 use crate::queries::Query;
 use crate::values::Random;
 use engine::{Rule, Settings};
-use meridian_language::googlesql::parse::Literal;
+use language::googlesql::parse::Literal;
 use std::fmt::Write;
 use tables::Result;
 use tables::{Row, Value};

@@ -2,7 +2,7 @@
 
 use crate::host::Statement;
 use futures::{StreamExt, TryStreamExt, executor};
-use meridian_language::bind::Params;
+use language::bind::Params;
 use std::task::{Context, Poll, Waker};
 use tables::{Row, Value};
 

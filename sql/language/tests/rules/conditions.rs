@@ -2,7 +2,7 @@
 
 use crate::queries::{Generator, Source};
 use crate::values::{COLUMNS, is_number, type_of};
-use meridian_language::googlesql::parse::Literal;
+use language::googlesql::parse::Literal;
 use tables::{Type, Value};
 
 const COMPARISONS: [&str; 8] = ["=", "=", "<", "<=", ">", ">=", ">=", "!="];

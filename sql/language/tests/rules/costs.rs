@@ -3,7 +3,7 @@
 use crate::database::{CATALOG, Database};
 use crate::host::{Statement, Usage, statistics};
 use engine::Settings;
-use meridian_language::bind::Params;
+use language::bind::Params;
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use tables::{Value, numeric};

@@ -1,7 +1,7 @@
 //! A database in a `BTreeMap`: the tables of `schema.sql`, with their rows and index entries.
 
 use crate::values::{COLUMNS, Random};
-use meridian_language::googlesql::parse;
+use language::googlesql::parse;
 use proto::Key;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};

@@ -5,7 +5,7 @@ use crate::database::{CATALOG, Database, random_row};
 use crate::host::Statement;
 use crate::values::Random;
 use engine::{Rule, Settings};
-use meridian_language::bind::Params;
+use language::bind::Params;
 
 const CONDITIONS: [&str; 14] = [
     "TRUE",

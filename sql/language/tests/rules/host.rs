@@ -6,9 +6,9 @@ use engine::{Host, Inputs, Insight, Pages, Plan, Run, Sample, Settings, Statisti
 use futures::channel::mpsc;
 use futures::future::{self, BoxFuture};
 use futures::{StreamExt, TryStreamExt, executor};
-use meridian_language::bind::{self, Environment, Parameters, Params, Target};
-use meridian_language::googlesql::parse::parse_with_hints;
-use meridian_language::syntax::{Ast, Dml};
+use language::bind::{self, Environment, Parameters, Params, Target};
+use language::googlesql::parse::parse_with_hints;
+use language::syntax::{Ast, Dml};
 use proto::claim::{Claim, Columns, Need};
 use proto::keys::key_after;
 use proto::page::RowRef;

@@ -5,7 +5,7 @@
 
 use crate::database::CATALOG;
 use crate::values::{COLUMNS, Random, type_of};
-use meridian_language::bind::Params;
+use language::bind::Params;
 use std::ops::Range;
 use tables::Value;
 use tables::catalog::{Path, Table};

@@ -4,7 +4,7 @@ use crate::answers::with_batches;
 use crate::database::Database;
 use crate::host::Statement;
 use crate::values::Random;
-use meridian_language::bind::Params;
+use language::bind::Params;
 
 /// The rows, with a number for their place in the order of each unit. NULL is the least `y`.
 const ROWS: &str = "WITH plain AS (SELECT *, IFNULL(y, -99) AS k FROM a WHERE id IS NOT NULL), \

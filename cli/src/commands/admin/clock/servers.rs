@@ -2,7 +2,7 @@
 //! less than an in-process clock does: only the provider, status and interval.
 
 use crate::commands::admin::ClusterState;
-use meridian_command::output::{Format, Heading, Printer};
+use command::output::{Format, Heading, Printer};
 use proto::units;
 use proto::universe::NodeState;
 use serde_json::json;

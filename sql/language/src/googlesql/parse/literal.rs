@@ -9,7 +9,7 @@ use tables::catalog::Dialect::GoogleSql;
 /// Displays a value as a GoogleSQL literal.
 ///
 /// ```
-/// let literal = |value: tables::Value| meridian_language::googlesql::parse::Literal(&value).to_string();
+/// let literal = |value: tables::Value| language::googlesql::parse::Literal(&value).to_string();
 /// assert_eq!(literal("it's\n".into()), r"'it\'s\n'");
 /// assert_eq!(literal(f64::NAN.into()), "CAST('NaN' AS FLOAT64)");
 /// ```

@@ -1,9 +1,9 @@
 //! A printed value reads back.
 
 use engine::{Inputs, Plan, Settings};
-use meridian_language::bind::{self, Environment, Parameters};
-use meridian_language::googlesql::parse::hints::StatementHints;
-use meridian_language::googlesql::parse::{Literal, generated};
+use language::bind::{self, Environment, Parameters};
+use language::googlesql::parse::hints::StatementHints;
+use language::googlesql::parse::{Literal, generated};
 use proptest::prelude::*;
 use scalar::Type;
 use std::sync::Arc;

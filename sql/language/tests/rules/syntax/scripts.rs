@@ -1,6 +1,6 @@
 //! A script is split into statements and parts.
 
-use meridian_language::syntax::split::*;
+use language::syntax::split::*;
 use proptest::prelude::*;
 use tables::catalog::Dialect;
 

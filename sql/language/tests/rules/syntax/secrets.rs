@@ -1,7 +1,7 @@
 //! Passwords stay out of errors.
 
-use meridian_language::googlesql::parse::parse;
-use meridian_language::googlesql::parse::user::holds_secret;
+use language::googlesql::parse::parse;
+use language::googlesql::parse::user::holds_secret;
 
 #[test]
 fn no_error_shows_a_password() {

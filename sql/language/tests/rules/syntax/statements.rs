@@ -1,9 +1,9 @@
 //! Golden tests of parsed statements and of errors.
 
-use meridian_language::googlesql::parse::parse;
-use meridian_language::syntax::dml::InsertSource;
-use meridian_language::syntax::placement::Keys;
-use meridian_language::syntax::{Ast, Dml, PlacementCommand, SchemaCommand, SessionCommand, Show};
+use language::googlesql::parse::parse;
+use language::syntax::dml::InsertSource;
+use language::syntax::placement::Keys;
+use language::syntax::{Ast, Dml, PlacementCommand, SchemaCommand, SessionCommand, Show};
 use tables::Type;
 use tables::catalog::OnDelete;
 use tables::change::Change;
@@ -267,7 +267,7 @@ fn places() {
 
 #[test]
 fn retention_reads_back() {
-    use meridian_language::googlesql::parse::placement::{retention, retention_text};
+    use language::googlesql::parse::placement::{retention, retention_text};
     for text in ["7d", "36h", "90m", "1s", "3601s"] {
         assert_eq!(retention(text).map(retention_text), Ok(text.to_owned()));
     }
@@ -280,7 +280,7 @@ fn retention_reads_back() {
 
 #[test]
 fn staleness_reads_back() {
-    use meridian_language::googlesql::parse::session::{staleness, staleness_text};
+    use language::googlesql::parse::session::{staleness, staleness_text};
     for text in [
         "STRONG",
         "EXACT_STALENESS 10s",

@@ -1,7 +1,7 @@
 //! Strict mode's limits and names of functions.
 
-use meridian_language::googlesql::strict::check;
-use meridian_language::googlesql::strict::{REPLACEMENTS, check_name};
+use language::googlesql::strict::check;
+use language::googlesql::strict::{REPLACEMENTS, check_name};
 use scalar::declarations;
 use tables::Code;
 

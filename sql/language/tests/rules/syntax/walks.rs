@@ -1,7 +1,7 @@
 //! Walks over syntax trees.
 
-use meridian_language::googlesql::parse::generated;
-use meridian_language::syntax::walk::{expressions, expressions_mut};
+use language::googlesql::parse::generated;
+use language::syntax::walk::{expressions, expressions_mut};
 use sqlparser::ast::Expr;
 use std::ops::ControlFlow;
 
