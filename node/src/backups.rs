@@ -61,7 +61,7 @@ impl Backups {
         let (mut wanted, ended) = oneshot::channel();
         let work = async move {
             let retry_at = Instant::now() + RETRY_AFTER.min(Duration::from_secs(schedule.every_s));
-            let open = || meridian_stores::open(schedule.key_file.as_deref().map(Path::new));
+            let open = || backup::stores::open(schedule.key_file.as_deref().map(Path::new));
             match self.scheduler.take(&schedule, open).await {
                 Ok(false) | Err(BackupError::TakenOver) => {}
                 Ok(true) => tracing::warn!(

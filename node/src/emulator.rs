@@ -1,6 +1,7 @@
 //! What the emulator shares with a server: the guard, the metrics and the console.
 
-use crate::console::ConsolePort;
+use crate::console::{Recorder, Universe};
+use crate::console_port::ConsolePort;
 use crate::port::Port;
 use crate::program::Parts;
 use crate::{Error, Threads};
@@ -8,7 +9,6 @@ use access::{AccessLog, Guard, Question, Start};
 use cluster::Embedded;
 use futures::FutureExt;
 use futures::future::{BoxFuture, pending, try_join_all};
-use meridian_console::{Recorder, Universe};
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::Readiness;

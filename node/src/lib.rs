@@ -18,6 +18,7 @@
 
 mod backups;
 mod console;
+mod console_port;
 mod emulator;
 mod error;
 mod lifecycle;
@@ -25,6 +26,7 @@ mod port;
 mod postgres;
 mod program;
 mod spanner_api;
+pub mod status;
 mod threads;
 
 pub use emulator::{EmulatorPages, embedded_guard};

@@ -1,21 +1,21 @@
 //! Runs a server from startup to shutdown.
 
 use crate::backups::Backups;
-use crate::console::{Cluster, ConsolePort};
+use crate::console::{Console, Recorder};
+use crate::console_port::{Cluster, ConsolePort};
 use crate::port::Port;
 use crate::program::{DroppedLines, Parts, ServerParts};
 use crate::spanner_api::Api;
 use crate::{Error, Postgres, Threads, spanner_gateway};
 use access::{Account, NewUser, Question, Rank, Request, Verifier};
 use backup::Scheduler;
+use backup::stores::catalog;
 use cluster::Server;
 use cluster::config::Config;
 use cluster::{Handle, Program};
 use futures::FutureExt;
 use futures::future::{BoxFuture, OptionFuture, join, join_all, select_all};
 use gateway::Origin;
-use meridian_console::{Console, Recorder};
-use meridian_stores::catalog;
 use proto::NodeId;
 use proto::universe::NodeState;
 use serde_json::Value;

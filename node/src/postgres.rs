@@ -6,7 +6,7 @@ use crate::{Error, LOG, Threads};
 use access::Guard;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use meridian_postgres::{PostgresPort, create_default_database};
+use gateway::postgres::{PostgresPort, create_default_database};
 use rpc::{ConnectionLimit, Security};
 use sql::Databases;
 use std::convert::Infallible;

@@ -2,11 +2,11 @@
 //! work, the measurements for the console, and the warnings about its listeners.
 
 use crate::backups::Backups;
+use crate::console::Recorder;
 use crate::threads::Pulse;
 use access::Guard;
 use cluster::{Condition, Program};
 use futures::future::BoxFuture;
-use meridian_console::Recorder;
 use parking_lot::Mutex;
 use proto::NodeId;
 use sql::Load;

@@ -4,6 +4,7 @@
 pub mod place;
 pub mod served;
 
+use backup::stores::catalog;
 use backup::{BackupError, Manifest, Progress, Wanted, from_text, text};
 use backup::{Output, back_up_to};
 use clap::Args;
@@ -12,7 +13,6 @@ use command::interrupt;
 use command::output::progress::ProgressDisplay;
 use command::target::Target;
 use indicatif::{HumanBytes, HumanCount};
-use meridian_stores::catalog;
 use place::{Encryption, Place};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

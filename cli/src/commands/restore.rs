@@ -7,6 +7,7 @@ mod users;
 
 use super::backup::place::{Encryption, Place};
 use super::backup::{Moment, per_second, refused};
+use backup::stores::{catalog, catalog_without_policies};
 use backup::{Chain, text};
 use backup::{open_at, restore_beside};
 use clap::Args;
@@ -17,7 +18,6 @@ use command::output::progress::ProgressDisplay;
 use command::target::{Opened, Target};
 use database::{Chosen, failed, note_policies};
 use indicatif::{HumanBytes, HumanCount};
-use meridian_stores::{catalog, catalog_without_policies};
 use sql::{Prefix, SavedDatabase};
 use std::sync::OnceLock;
 use std::time::Instant;

@@ -2,6 +2,7 @@
 
 use super::backup::place::{Encryption, Place};
 use super::backup::{now, refused};
+use backup::stores::catalog;
 use backup::write_salvaged;
 use backup::{BackupError, text};
 use check::replicas::folders::stopped;
@@ -11,7 +12,6 @@ use command::private_files::create_folder;
 use command::shadow::mirror;
 use command::temporary::TemporaryFolder;
 use indicatif::{HumanBytes, HumanCount};
-use meridian_stores::catalog;
 use proto::{Key, KeyRange, Page};
 use spanserver::salvage::{Salvage, Stretch};
 use spanserver::storage::{Engine, Rocks};

@@ -33,9 +33,9 @@
 //!   a row in the target universe.
 //!
 //! ## Deliberately absent
-//! This crate does not handle SQL: it treats rows as bytes, and the functions in [`Catalog`]
+//! Apart from [`stores`], this crate does not handle SQL: it treats rows as bytes, and the functions in [`Catalog`]
 //! interpret the catalog rows. Threads and sockets are left to the client. S3 and encryption are
-//! stores of the crate `meridian-stores`. A restored universe has no older versions.
+//! in [`stores`]. A restored universe has no older versions.
 
 mod catalog;
 mod chain;
@@ -55,6 +55,7 @@ mod seal;
 mod series;
 mod source;
 mod store;
+pub mod stores;
 mod take;
 mod time;
 mod writer;

@@ -37,6 +37,7 @@ mod faults;
 mod gateway;
 mod kinds;
 mod names;
+pub mod postgres;
 mod refused;
 mod registry;
 mod rest;

@@ -9,9 +9,9 @@ use super::Wait;
 use command::exit::Exit;
 use command::interrupt::ctrl_c;
 use indicatif::{ProgressBar, ProgressStyle};
-use meridian_status::cluster_state::ClusterState;
-use meridian_status::gather::{Control, collect};
-use meridian_status::warnings::names;
+use node::status::cluster_state::ClusterState;
+use node::status::gather::{Control, collect};
+use node::status::warnings::names;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::Members;
 use proto::universe::{NodeInfo, NodeState};
@@ -348,7 +348,7 @@ fn groups_lost_with(cluster: &ClusterState, lost: NodeId) -> Vec<GroupId> {
     let is_gone = |node: &&NodeId| {
         cluster.map.nodes.get(node).is_none_or(|info| info.state == NodeState::Removed)
     };
-    let is_dead = |group: &meridian_status::cluster_state::Group<'_>| {
+    let is_dead = |group: &node::status::cluster_state::Group<'_>| {
         let voters = &group.members.voters;
         let gone = voters.iter().filter(is_gone).count();
         // A replica may report a newer membership generation than the map has. In that case the
@@ -398,7 +398,7 @@ fn paused(cluster: &ClusterState) -> Option<&'static str> {
 /// Returns the groups that only this node can lead: it leads them now, and all their other voters
 /// are witnesses.
 fn groups_only_on(cluster: &ClusterState, node: NodeId) -> Vec<GroupId> {
-    let alone = |group: &meridian_status::cluster_state::Group<'_>| {
+    let alone = |group: &node::status::cluster_state::Group<'_>| {
         let Members { voters, witnesses, .. } = &group.members;
         group.leader == Some(node) && voters.difference(witnesses).eq([&node])
     };
@@ -414,7 +414,7 @@ fn led_by(cluster: &ClusterState, node: NodeId) -> u64 {
 /// group's leader.
 fn replicas_at(cluster: &ClusterState, node: NodeId) -> u64 {
     let groups = cluster.groups();
-    let counts = |group: &&meridian_status::cluster_state::Group<'_>| {
+    let counts = |group: &&node::status::cluster_state::Group<'_>| {
         let named =
             |members: &Members| members.voters.contains(&node) || members.learners.contains(&node);
         named(&group.members)
@@ -448,7 +448,7 @@ pub fn known_node(cluster: &ClusterState, node: NodeId) -> Result<&NodeInfo, Exi
 pub fn known_group(
     cluster: &ClusterState,
     id: GroupId,
-) -> Result<meridian_status::cluster_state::Group<'_>, Exit> {
+) -> Result<node::status::cluster_state::Group<'_>, Exit> {
     cluster.group(id).ok_or_else(|| {
         let mut near: Vec<GroupId> = cluster.map.groups.keys().copied().collect();
         near.sort_by_key(|known| known.0.abs_diff(id.0));

@@ -7,7 +7,7 @@ use client::ConnectError;
 use command::exit::Exit;
 use command::target::Tls;
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_status::gather::{Control, Nodes};
+use node::status::gather::{Control, Nodes};
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::{Call, Readiness};
 use proto::request::Reply;

@@ -6,7 +6,7 @@ use command::interrupt;
 use command::output::progress::{ProgressDisplay, of_move};
 use command::output::{Format, Heading, Printer};
 use command::target::{Opened, Target};
-use meridian_status::gather::Control;
+use node::status::gather::Control;
 use proto::GroupId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::Members;

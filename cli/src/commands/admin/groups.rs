@@ -2,8 +2,8 @@
 
 use super::replicas::{self, int};
 use command::output::{Format, Heading, Printer};
-use meridian_status::cluster_state::{ClusterState, Group, Replica, Role};
-use meridian_status::warnings::names;
+use node::status::cluster_state::{ClusterState, Group, Replica, Role};
+use node::status::warnings::names;
 use proto::NodeId;
 use proto::units;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
 use command::output::{Format, Heading, Printer};
-use meridian_status::cluster_state::ClusterState;
+use node::status::cluster_state::ClusterState;
 use proto::NodeId;
 use proto::units;
 use proto::universe::{NodeInfo, NodeState};

@@ -1,6 +1,6 @@
 //! Sample cluster states for testing tables, objects and warnings.
 
-use meridian_status::cluster_state::{Answer, ClusterState};
+use node::status::cluster_state::{Answer, ClusterState};
 use proto::control::{NodeReport, PeerReport};
 use proto::request::{GroupStatus, Members};
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};

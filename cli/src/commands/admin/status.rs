@@ -1,8 +1,8 @@
 //! `meridian admin status`: reports cluster health.
 
 use super::nodes;
-use meridian_status::cluster_state::{ClusterState, Group};
-use meridian_status::warnings::{self, Severity, Warning};
+use node::status::cluster_state::{ClusterState, Group};
+use node::status::warnings::{self, Severity, Warning};
 use proto::units;
 use proto::{GroupId, NodeId};
 use serde_json::json;

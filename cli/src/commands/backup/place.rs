@@ -3,9 +3,9 @@
 use super::refused;
 use crate::paths;
 use backup::Store;
+use backup::stores::{SCHEME, is_url};
 use clap::Args;
 use command::exit::Exit;
-use meridian_stores::{SCHEME, is_url};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf, absolute};
@@ -63,6 +63,6 @@ impl Encryption {
     /// # Errors
     /// The key file cannot be used.
     pub fn store(&self) -> Result<Arc<dyn Store>, Exit> {
-        meridian_stores::open(self.key_file.as_deref()).map_err(refused)
+        backup::stores::open(self.key_file.as_deref()).map_err(refused)
     }
 }

@@ -2,13 +2,13 @@
 
 use super::reporter;
 use crate::commands::backup::{per_second, refused};
+use backup::stores::catalog;
 use backup::{Chain, text};
 use command::exit::Exit;
 use command::interrupt;
 use command::output::progress::ProgressDisplay;
 use command::target::Opened;
 use indicatif::HumanCount;
-use meridian_stores::catalog;
 use sql::catalog::Statements;
 use sql::catalog::transfer::without_policies;
 use sql::{Error, Prefix, SavedDatabase};

@@ -3,7 +3,7 @@
 
 use super::super::samples::{self, info, silence};
 use super::*;
-use meridian_status::gather::Nodes;
+use node::status::gather::Nodes;
 use proto::control::ControlReply;
 use proto::operation::{Call, Readiness};
 use proto::request::Reply;
