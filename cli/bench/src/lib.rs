@@ -22,7 +22,6 @@ extern crate command;
 mod append;
 mod backend;
 mod clock_fault;
-mod command;
 mod databases;
 mod disk;
 mod endure;
@@ -47,9 +46,10 @@ mod tally;
 mod tpcc;
 mod transfer;
 mod vectors;
+mod workloads;
 mod write;
 
-pub use command::{Command, run};
+pub use workloads::{Command, run};
 
 use client::{Database, Error, Transaction};
 use command::exit::Exit;

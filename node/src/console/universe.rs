@@ -1,8 +1,8 @@
 //! How the console reaches the servers of its universe.
 
+use crate::status::gather::Nodes;
 use access::Question;
 use futures::future::BoxFuture;
-use node::status::gather::Nodes;
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::Readiness;
@@ -36,7 +36,7 @@ pub trait Universe: Send + Sync {
     fn ask(&self, node: NodeId, question: Question) -> BoxFuture<'_, Option<Value>>;
 }
 
-/// Lets `node::status` collect the state of a universe.
+/// Lets [`crate::status`] collect the state of a universe.
 pub(super) struct Asked<'u>(pub &'u dyn Universe);
 
 impl Nodes for Asked<'_> {
