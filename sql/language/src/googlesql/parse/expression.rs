@@ -357,6 +357,18 @@ impl VisitorMut for Escapes {
         escape_members(expr);
         ControlFlow::Continue(())
     }
+
+    /// `Display` may put a space after a sign, but stored texts have none.
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        if let Expr::UnaryOp {
+            op: op @ (UnaryOperator::Minus | UnaryOperator::BitwiseNot),
+            expr: operand,
+        } = expr
+        {
+            *expr = Expr::Identifier(Ident::new(format!("{op}{operand}")));
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 /// Reads a stored `~a * b` as `~(a * b)`, like the releases that wrote it, because keys may depend

@@ -338,7 +338,7 @@ fn stands_for_name(keyword: Keyword, before: &Token, rest: &[TokenWithSpan]) -> 
                 || ends_alias(next, rest.next())
         }
         K::SAMPLE | K::SETTINGS | K::SORT | K::TOP => true,
-        K::LAMBDA => true,
+        K::GLOB | K::LAMBDA => true,
         // The dialect parses it, with another precedence.
         K::COLLATE => matches!(next, Token::SingleQuotedString(_) | Token::Placeholder(_)),
         K::TRIM => !is_call,
