@@ -391,7 +391,7 @@ impl fmt::Display for MastersSpec {
             f.write_str(",evict=off")?;
         }
         if self.spans {
-            f.write_str(",span")?;
+            f.write_str(",span=on")?;
         }
         Ok(())
     }

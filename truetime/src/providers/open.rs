@@ -188,7 +188,6 @@ mod tests {
             Master::start(config).unwrap()
         });
         let text = format!("masters:{},{},poll=1,span=on", one.address(), other.address());
-        assert!(text.parse::<ClockSpec>().unwrap_err().message.contains("`span`"));
         let clock = open(&text.parse().unwrap(), HostTime::new()).unwrap().clock;
         while clock.read().is_err() {
             crate::providers::rest(std::time::Duration::from_millis(1));
