@@ -88,7 +88,6 @@ pub use search::{Curve, Search};
 pub use sweep::{Sweep, SweepResult};
 
 use std::panic::{self, AssertUnwindSafe};
-use study::Study;
 
 /// A question about clocks, and a run that answers it.
 ///
@@ -112,11 +111,6 @@ pub trait Experiment: Sync {
     /// Returns [`LabError::Stopped`] if the run was asked to stop, and [`LabError::Failed`] if the
     /// run itself failed. A finding that does not hold is *not* an error and appears in the report.
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError>;
-
-    /// Like [`run`](Self::run), with key figures and pictures.
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
-        self.run(setup, progress).map(Study::from)
-    }
 }
 
 /// Receives a run's progress. The code that starts the run implements this trait, and experiments

@@ -1,9 +1,10 @@
 //! What `meridian lab run` is asked: an experiment by name, or a scenario file.
 
+use crate::Report;
 use crate::report;
 use crate::run::{Halt, fleet, play};
-use crate::scenario::{Files, Mix, Scenario, no_files, quantity};
-use crate::study::{Study, study};
+use crate::scenario::{Files, Mix, Scenario, quantity};
+use crate::study::study;
 use crate::{Experiment, Progress, Records, Setup, Sink, records};
 use std::sync::Arc;
 
@@ -56,8 +57,10 @@ pub fn scenario(
 
 impl Question {
     /// A scenario that names no other files.
+    #[cfg(test)]
     pub(crate) fn text(path: &str, text: &str) -> Question {
-        Question::File { path: path.into(), text: text.into(), files: Arc::new(no_files) }
+        let files = Arc::new(crate::scenario::no_files);
+        Question::File { path: path.into(), text: text.into(), files }
     }
 
     /// Checks the input, without running anything.
@@ -76,7 +79,7 @@ impl Question {
         seed: u64,
         choices: &[Choice],
         progress: &dyn Progress,
-    ) -> Result<Study, Failure> {
+    ) -> Result<Report, Failure> {
         self.answer_into(seed, choices, progress, None)
     }
 
@@ -87,7 +90,7 @@ impl Question {
         choices: &[Choice],
         progress: &dyn Progress,
         sink: Option<&Sink<'_>>,
-    ) -> Result<Study, Failure> {
+    ) -> Result<Report, Failure> {
         match self {
             Question::Experiment(experiment) => {
                 study(*experiment, &setup(*experiment, seed, choices)?, progress)
@@ -112,7 +115,7 @@ impl Question {
                     export(&run.exhibit.timeline, [&run.clocks, &run.masters], &run.history)?;
                     report::scenario::study(&scenario, &run, seed, command)
                 };
-                Ok(Study { scenario: self.scenario(), ..study })
+                Ok(Report { scenario: self.scenario(), ..study })
             }
         }
     }

@@ -5,11 +5,11 @@ mod curve;
 
 pub use curve::Curve;
 
+use crate::Report;
 use crate::experiments::support::sweep::sweep;
 use crate::question::shell_word;
 use crate::report::scenario::blank;
 use crate::report::{Axis, Chart, Style, Table};
-use crate::study::Study;
 use crate::sweep::OnlyStop;
 use crate::{Choice, Failure, Progress, Question, scenario};
 use history::Anomaly;
@@ -133,7 +133,7 @@ impl<'q> Search<'q> {
     }
 
     /// Searches, on all cores.
-    pub fn run(&self, progress: &dyn Progress) -> Result<Study, Failure> {
+    pub fn run(&self, progress: &dyn Progress) -> Result<Report, Failure> {
         let mut first = self.of_one_key(progress)?;
         if first.holds() {
             return Ok(first);
@@ -143,12 +143,12 @@ impl<'q> Search<'q> {
             if study.holds() {
                 return Ok(study);
             }
-            first.note(study.report.summary);
+            first.note(study.summary);
         }
         Ok(first)
     }
 
-    fn of_one_key(&self, progress: &dyn Progress) -> Result<Study, Failure> {
+    fn of_one_key(&self, progress: &dyn Progress) -> Result<Report, Failure> {
         progress.begin(USUAL_TRIALS);
         let (mut trials, mut below, mut beyond, mut value) = (Vec::new(), 0, None, 0);
         // The lease limits ε.
@@ -183,7 +183,7 @@ impl<'q> Search<'q> {
             signs.iter().flat_map(|sign| self.seeds.clone().map(move |seed| (sign * value, seed))),
         );
         let studies = sweep(&runs, progress, |(value, seed)| {
-            Ok(self.question.answer(*seed, &self.choices(*value), progress).map(Study::abridged))
+            Ok(self.question.answer(*seed, &self.choices(*value), progress).map(Report::abridged))
         });
         let mut worst = Trial { value, seed: self.seeds.start, anomalies: 0.0, is_sound: true };
         for ((value, seed), study) in runs.into_iter().zip(studies.map_err(|_| Failure::Stopped)?) {
@@ -198,7 +198,7 @@ impl<'q> Search<'q> {
         Ok(worst)
     }
 
-    fn study(&self, trials: &[Trial], progress: &dyn Progress) -> Result<Study, Failure> {
+    fn study(&self, trials: &[Trial], progress: &dyn Progress) -> Result<Report, Failure> {
         let Search { key, seeds, dial: Dial { unit, prevents, .. }, .. } = self;
         let words = format!("{} --seeds {}..{}", shell_word(key), seeds.start, seeds.end);
         let command = self.question.command("find", &words, &self.given);
@@ -239,7 +239,7 @@ impl<'q> Search<'q> {
             study.note("Expect about 2ε, or the time that replication takes if that is longer.");
         }
         study.note("The threshold holds for this workload and these seeds. It proves nothing about others.");
-        Ok(Study {
+        Ok(Report {
             verdicts: run.verdicts,
             defences: run.defences,
             exhibits: run.exhibits,

@@ -1,9 +1,7 @@
-//! A report with the parts that the released [`Report`] has no fields for.
+//! The key figures and the verdicts of a [`Report`], and the run of an experiment that yields them.
 
-use super::timeline::Exhibit;
 use super::{Experiment, LabError, Progress, Report, Setup, guarded};
 use serde::Serialize;
-use std::ops::{Deref, DerefMut};
 
 /// A note for reports in which a time daemon measures ε.
 pub const GROWTH_OF_EPSILON: &str = "Between polls, ε grows by the applied drift, or by the \
@@ -15,29 +13,6 @@ pub const GROWTH_OF_EPSILON: &str = "Between polls, ε grows by the applied drif
 const WIDE: f64 = 30.0;
 /// The number of unexpected findings that a headline tells.
 const SURPRISES_TOLD: usize = 2;
-
-/// A report, its key figures and its pictures.
-#[derive(Clone, Debug)]
-pub struct Study {
-    /// The text, the charts and the tables.
-    pub report: Report,
-    /// The numbers of the headline, and those that a sweep compares.
-    pub figures: Vec<Figure>,
-    /// Pictures of single runs.
-    pub exhibits: Vec<Exhibit>,
-    /// Consistency, availability and cost. An experiment has none.
-    pub verdicts: Vec<Verdict>,
-    /// Whether a scenario has reached its end, with a success of each kind of transaction.
-    pub has_worked: bool,
-    /// The text of the scenario.
-    pub scenario: Option<String>,
-    /// The horizontal axis of the charts.
-    pub scale: Scale,
-    /// Which defences against wrong clocks were on, in words.
-    pub defences: Option<String>,
-    /// A report shows so many charts and tables, and folds the others away.
-    pub unfolded: usize,
-}
 
 /// The kind of an axis.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,19 +82,14 @@ pub struct Figure {
     pub value: f64,
 }
 
-impl Study {
-    /// Creates an empty study for a run of `experiment`.
-    pub fn new(experiment: &dyn Experiment, title: &str, setup: &Setup) -> Study {
-        Report::new(experiment, title, setup).into()
-    }
-
+impl Report {
     /// The value of a key figure.
     pub fn value(&self, name: &str) -> Option<f64> {
         self.figures.iter().find(|figure| figure.name == name).map(|figure| figure.value)
     }
 
     /// Drops the large parts, which a comparison of many runs does not need.
-    pub(crate) fn abridged(mut self) -> Study {
+    pub(crate) fn abridged(mut self) -> Report {
         (self.charts, self.tables, self.exhibits, self.scenario) = Default::default();
         self
     }
@@ -133,42 +103,16 @@ impl Study {
     }
 }
 
-impl From<Report> for Study {
-    fn from(report: Report) -> Study {
-        Study {
-            report,
-            figures: Vec::new(),
-            exhibits: Vec::new(),
-            verdicts: Vec::new(),
-            has_worked: false,
-            scenario: None,
-            scale: Scale::Linear,
-            defences: None,
-            unfolded: usize::MAX,
-        }
-    }
-}
-
-impl Deref for Study {
-    type Target = Report;
-
-    fn deref(&self) -> &Report {
-        &self.report
-    }
-}
-
-impl DerefMut for Study {
-    fn deref_mut(&mut self) -> &mut Report {
-        &mut self.report
-    }
-}
-
 /// Runs an experiment. A run that fails has a report too. Returns `None` if it was stopped.
 ///
 /// An experiment's headline tells the expected story. If a finding contradicts that story, the
 /// headline tells the finding instead.
-pub fn study(experiment: &dyn Experiment, setup: &Setup, progress: &dyn Progress) -> Option<Study> {
-    let mut study = match guarded(|| experiment.study(setup, progress)) {
+pub fn study(
+    experiment: &dyn Experiment,
+    setup: &Setup,
+    progress: &dyn Progress,
+) -> Option<Report> {
+    let mut study = match guarded(|| experiment.run(setup, progress)) {
         Ok(study) => study,
         Err(LabError::Stopped) => return None,
         Err(LabError::Failed(reason)) => return Some(broken(experiment, setup, &reason)),
@@ -186,8 +130,8 @@ pub fn study(experiment: &dyn Experiment, setup: &Setup, progress: &dyn Progress
     Some(study)
 }
 
-fn broken(experiment: &dyn Experiment, setup: &Setup, reason: &str) -> Study {
-    let mut study = Study::new(experiment, "The cluster broke down", setup);
+fn broken(experiment: &dyn Experiment, setup: &Setup, reason: &str) -> Report {
+    let mut study = Report::new(experiment, "The cluster broke down", setup);
     study.summarize(format!("A simulated cluster did not get through the measurement: {reason}."));
     study.find("the measurement", reason, "reaches its end", false);
     study.note(

@@ -1,12 +1,13 @@
 //! One question with every combination of several values, and with many seeds.
 
 use crate::Progress;
+use crate::Report;
 use crate::experiments::support::{mean, sweep::sweep};
 use crate::report::scenario::{blank, cell};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::report::{csv, verdicts};
 use crate::statistics::deviation;
-use crate::study::{Scale, Study};
+use crate::study::Scale;
 use crate::{Choice, Failure, Question, Sink, records};
 use serde_json::{Map, Value, json};
 use std::ops::RangeInclusive;
@@ -41,7 +42,7 @@ pub struct Sweep<'q> {
 /// The report of a sweep, and its numbers for other programs.
 pub struct SweepResult {
     /// The report.
-    pub study: Study,
+    pub study: Report,
     /// The estimates, as JSON.
     pub json: Value,
     /// The name and the contents of each of [`Sweep::FILES`].
@@ -201,11 +202,11 @@ impl<'q> Sweep<'q> {
             let sink = named.as_ref().map(|named| named as &Sink<'_>);
             let study =
                 self.question.answer_into(seed, &self.points[point], &OnlyStop(progress), sink);
-            Ok(study.map(Study::abridged))
+            Ok(study.map(Report::abridged))
         });
-        let studies: Vec<Study> =
+        let studies: Vec<Report> =
             studies.map_err(|_| Failure::Stopped)?.into_iter().collect::<Result<_, _>>()?;
-        let by_point: Vec<&[Study]> = studies.chunks(runs.len() / self.points.len()).collect();
+        let by_point: Vec<&[Report]> = studies.chunks(runs.len() / self.points.len()).collect();
         let estimates = estimates(&by_point);
         let json = self.json(&estimates);
         let contents =
@@ -236,7 +237,7 @@ impl<'q> Sweep<'q> {
         (!words.is_empty()).then(|| words.join(" "))
     }
 
-    fn study(&self, by_point: &[&[Study]], estimates: &[Estimate<'_>]) -> Study {
+    fn study(&self, by_point: &[&[Report]], estimates: &[Estimate<'_>]) -> Report {
         let first = &by_point[0][0];
         let seeds = match by_point[0].len() {
             1 => format!("--seed {}", first.seed),
@@ -317,7 +318,7 @@ impl<'q> Sweep<'q> {
     /// Adds the chosen figure to the command. If no run has it, that is a finding.
     fn note_choice<'e>(
         &self,
-        study: &mut Study,
+        study: &mut Report,
         figures: impl Iterator<Item = &'e &'e [Estimate<'e>]> + Clone,
     ) {
         let Some(name) = &self.figure else { return };
@@ -508,7 +509,7 @@ fn heading(Estimate { name, unit, .. }: &Estimate<'_>) -> String {
 }
 
 /// The estimates, by figure and then by point.
-fn estimates<'r>(by_point: &[&'r [Study]]) -> Vec<Estimate<'r>> {
+fn estimates<'r>(by_point: &[&'r [Report]]) -> Vec<Estimate<'r>> {
     let mut figures: Vec<(&str, &str)> = Vec::new();
     for figure in by_point.iter().copied().flatten().flat_map(|run| &run.figures) {
         if !figures.iter().any(|(name, _)| *name == figure.name) {
@@ -518,7 +519,7 @@ fn estimates<'r>(by_point: &[&'r [Study]]) -> Vec<Estimate<'r>> {
     let mut estimates = Vec::new();
     for (name, unit) in figures {
         for (point, runs) in by_point.iter().enumerate() {
-            let measured = |run: &Study| Some((run.seed, run.value(name)?));
+            let measured = |run: &Report| Some((run.seed, run.value(name)?));
             let (seeds, values): (Vec<u64>, Vec<f64>) = runs.iter().filter_map(measured).unzip();
             if !values.is_empty() {
                 estimates.push(Estimate { point, name, unit, seeds, values });

@@ -2,8 +2,8 @@
 
 use command::exit::Exit;
 use command::input::decode;
-use lab::report::files::{write_file, write_study};
-use lab::study::Study;
+use lab::Report;
+use lab::report::files::{write, write_file};
 use lab::{FILE_BYTES_MAX, Question, Sweep, TEMPLATE};
 use std::fs::{self, File};
 use std::io::{self, Cursor, ErrorKind, Read, Write};
@@ -69,14 +69,14 @@ fn read_text(file: &Path, bytes_max: u64) -> Result<String, String> {
 
 /// Writes a report and `more` files. Removes the files of an earlier report that this one lacks,
 /// because they would contradict it.
-pub fn save(study: &Study, more: &[(&str, String)], folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub fn save(study: &Report, more: &[(&str, String)], folder: &Path) -> io::Result<Vec<PathBuf>> {
     let more: Vec<PathBuf> =
         more.iter().map(|(name, text)| write_file(folder, name, text)).collect::<Result<_, _>>()?;
     let records = Vec::from_iter(
         Some(folder.join(super::export::FOLDER))
             .filter(|it| it.read_dir().is_ok_and(|mut all| all.next().is_some())),
     );
-    let written = [write_study(study, folder)?, more, records].concat();
+    let written = [write(study, folder)?, more, records].concat();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();

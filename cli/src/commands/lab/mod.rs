@@ -10,7 +10,6 @@ use clap::Args;
 use command::exit::Exit;
 use command::interrupt;
 use lab::report::files::write_index;
-use lab::study::Study;
 use lab::{self as lab, Experiment, Report};
 use lab::{Curve, Failure, Question, Records, Sink, Sweep, experiments};
 use serde_json::{Value, json};
@@ -273,7 +272,7 @@ fn threshold(arguments: &FindArguments) -> Result<(), Exit> {
 }
 
 /// A report, and the further files and the estimates of a sweep.
-type Answer = (Study, Vec<(&'static str, String)>, Option<Value>);
+type Answer = (Report, Vec<(&'static str, String)>, Option<Value>);
 
 /// Does the work with a progress bar, and saves and prints its report.
 fn answer(
@@ -311,7 +310,7 @@ fn conclude(report: &Report) -> Result<(), Exit> {
 /// The result of one experiment in `run-all`.
 struct Ended {
     name: &'static str,
-    result: Result<(Study, Vec<PathBuf>), String>,
+    result: Result<(Report, Vec<PathBuf>), String>,
     took: Duration,
 }
 
@@ -356,7 +355,7 @@ fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     ended.sort_by_key(|(position, _)| *position);
     let ended: Vec<Ended> = ended.into_iter().map(|(_, ended)| ended).collect();
     let reports: Vec<&Report> =
-        ended.iter().filter_map(|ended| Some(&ended.result.as_ref().ok()?.0.report)).collect();
+        ended.iter().filter_map(|ended| Some(&ended.result.as_ref().ok()?.0)).collect();
     let failed: Vec<(&str, String)> = ended
         .iter()
         .filter_map(|ended| Some((ended.name, ended.result.as_ref().err()?.clone())))
@@ -404,7 +403,7 @@ fn run_one_of_all(
     Some(Ended { name, result, took: began.elapsed() })
 }
 
-fn as_json(study: &Study, written: &[PathBuf]) -> Value {
+fn as_json(study: &Report, written: &[PathBuf]) -> Value {
     let mut outcome = lab::report::json::outcome(study);
     outcome["figures"] = json!(study.figures);
     outcome["verdicts"] = json!(study.verdicts);
@@ -464,7 +463,7 @@ mod tests {
         report.find("violations", "0", "none", true);
         let printed = |report: &Report| {
             let mut out = Vec::new();
-            print::report(&mut out, &report.clone().into(), &[], Duration::ZERO).unwrap();
+            print::report(&mut out, &report, &[], Duration::ZERO).unwrap();
             String::from_utf8(out).unwrap()
         };
         assert!(conclude(&report).is_ok());

@@ -5,7 +5,7 @@ use command::exit::Exit;
 use command::output::{Format, Heading, Printer};
 use lab::experiments;
 use lab::report::Table;
-use lab::study::{Study, Verdict};
+use lab::study::Verdict;
 use lab::{self as lab, Experiment, Parameter, Report};
 use sql::{Type, Value};
 use std::io::{self, Write};
@@ -64,7 +64,7 @@ pub fn experiment(out: Out<'_>, known: &dyn Experiment) -> Result<(), Exit> {
 /// Prints an experiment's report.
 pub fn report(
     out: Out<'_>,
-    report: &Study,
+    report: &Report,
     written: &[PathBuf],
     took: Duration,
 ) -> Result<(), Exit> {
@@ -155,7 +155,7 @@ pub fn failure(report: &Report) -> String {
     }
 }
 
-fn findings(out: Out<'_>, report: &Study) -> io::Result<()> {
+fn findings(out: Out<'_>, report: &Report) -> io::Result<()> {
     let row = |finding: &lab::report::Finding| {
         let label = finding.what.clone();
         let measured = finding.measured.clone();

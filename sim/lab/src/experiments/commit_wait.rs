@@ -4,7 +4,6 @@ use super::support::stage::{Stage, in_turn, steady};
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, mean, ms_ns, ms_us};
 use crate::report::{Axis, Chart, Report, Style, Table};
-use crate::study::Study;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -160,10 +159,6 @@ impl Experiment for CommitWait {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let steps = setup.count("points");
         let delays: Vec<f64> =
             [0.25, 1.0, 4.0].iter().map(|times| times * setup.get("replica_delay")).collect();
@@ -187,8 +182,8 @@ impl Experiment for CommitWait {
 }
 
 impl CommitWait {
-    fn report(&self, setup: &Setup, delays: &[f64], measured: &[(Point, f64)]) -> Study {
-        let mut report = Study::new(self, "Commit wait: hidden, then 2ε̄", setup);
+    fn report(&self, setup: &Setup, delays: &[f64], measured: &[(Point, f64)]) -> Report {
+        let mut report = Report::new(self, "Commit wait: hidden, then 2ε̄", setup);
         let error = |(point, ms): &(Point, f64)| (ms / point.predicted_ms() - 1.0).abs() * 100.0;
         let worst = measured.iter().map(error).fold(0.0, f64::max);
         let waiting: Vec<_> = measured.iter().filter(|(point, _)| point.waits()).copied().collect();

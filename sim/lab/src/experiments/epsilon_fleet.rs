@@ -1,13 +1,13 @@
 //! Figure 6 of the paper: percentiles of ε over a fleet of time daemons.
 
 use super::prepared::Prepared;
+use crate::Report;
 use crate::experiments::support::sweep::{seed_of, sweep};
 use crate::experiments::support::{as_ms, ms_ns};
 use crate::poller::{Content, Environment, Poller};
 use crate::report::scenario::cell;
 use crate::report::{Axis, Chart, Style, Table, number};
 use crate::statistics::percentile;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use rand::RngExt;
 use sim::world::stream;
@@ -141,7 +141,7 @@ fn measure(machine: u64, setup: &Setup) -> Vec<Sample> {
     samples
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let machines: Vec<u64> = (0..setup.count("machines")).collect();
     progress.begin(machines.len() as u64);
     let samples = sweep(&machines, progress, |machine| Ok(measure(*machine, setup)))?;
@@ -196,7 +196,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     Ok(())
 }
 
-fn present(study: &mut Study, phases: [[f64; 3]; 3], minutes: &[[f64; 3]]) {
+fn present(study: &mut Report, phases: [[f64; 3]; 3], minutes: &[[f64; 3]]) {
     let row = |label: String, values: &[f64; 3]| {
         [vec![label], values.map(|ms| cell(ms, 2)).into()].concat()
     };

@@ -1,10 +1,10 @@
 //! Table 6 of the paper: the latencies that F1 saw, with replicas on two coasts.
 
 use super::prepared::{Prepared, ms, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::{average, cell};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::statistics::{deviation, percentile};
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 
 pub const EXPERIMENT: Prepared = Prepared {
@@ -45,7 +45,7 @@ fn delays(setup: &Setup) -> Vec<Vec<String>> {
     (0..5).map(|from| (0..5).map(|to| ms(delay(from, to))).collect()).collect()
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let scenarios = ["[]", "[{ at = '0s', crash = 'east-3' }]"].map(|events| {
         let choices = [
             ("delays", format!("{:?}", delays(setup))),

@@ -4,7 +4,6 @@ use super::support::ms_us;
 use super::support::stage::{Stage, key_in, steady};
 use super::support::sweep::{failed, seed_of, sweep};
 use crate::report::{Axis, Chart, Report, Style, Table};
-use crate::study::Study;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -291,10 +290,6 @@ impl Experiment for Failover {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let point = |blow| Point {
             blow,
             lease_s: setup.get("lease"),
@@ -316,8 +311,8 @@ impl Experiment for Failover {
 }
 
 impl Failover {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Study {
-        let mut report = Study::new(self, "Killing a server (Figure 5)", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
+        let mut report = Report::new(self, "Killing a server (Figure 5)", setup);
         let length_s = length_s(setup);
         let lease_s = setup.get("lease");
         let chart = |title: &str, of: fn(&Outcome) -> &Vec<f64>| {

@@ -4,7 +4,6 @@ use super::support::stage::{Stage, in_turn, key_in, steady};
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{ms_ns, ms_us};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
-use crate::study::Study;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -120,10 +119,6 @@ impl Experiment for HotRow {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let steps = setup.count("points");
         let mut widths: Vec<f64> = (0..=steps)
             .map(|step| setup.get("epsilon_max") * step as f64 / steps as f64)
@@ -184,8 +179,8 @@ fn find(report: &mut Report, setup: &Setup, [off, on, exact]: [f64; 3]) {
 }
 
 impl HotRow {
-    fn report(&self, setup: &Setup, measured: &[(Point, f64)]) -> Study {
-        let mut report = Study::new(self, "A hot row: limited by replication, not by ε̄", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, f64)]) -> Report {
+        let mut report = Report::new(self, "A hot row: limited by replication, not by ε̄", setup);
         let rate = |early: bool, epsilon_ms: f64| {
             let at =
                 |(p, _): &&(Point, f64)| p.early_release == early && p.epsilon_ms == epsilon_ms;

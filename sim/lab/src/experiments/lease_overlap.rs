@@ -5,7 +5,6 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{ms_ns, ms_us};
 use crate::picture::{Picture, Subject};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
-use crate::study::Study;
 use crate::timeline::Exhibit;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
@@ -411,10 +410,6 @@ impl Experiment for LeaseOverlap {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for error in Error::ALL {
             let near = STEPS.map(|part| part * setup.get("epsilon"));
@@ -462,8 +457,8 @@ fn sum(outcomes: &[Outcome]) -> Outcome {
 }
 
 impl LeaseOverlap {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Study {
-        let mut report = Study::new(self, "Leases, and clocks beyond their bound", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
+        let mut report = Report::new(self, "Leases, and clocks beyond their bound", setup);
         let of = |error| measured.iter().filter(move |(point, _)| point.error == error);
         let off = || Axis::new("how far the leader's clock is off", "ms");
         let mut stale = Chart::new("Stale strong reads", off(), Axis::new("stale reads", ""))

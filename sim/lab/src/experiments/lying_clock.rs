@@ -7,7 +7,6 @@ use super::support::story::{self, Story};
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, ms_ns, ms_us, per_thousand};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
-use crate::study::Study;
 use crate::timeline::Exhibit;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use parking_lot::Mutex;
@@ -304,10 +303,6 @@ impl Experiment for LyingClock {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         let mut add = |times, late, evict| {
             points.push(Point {
@@ -335,7 +330,7 @@ impl Experiment for LyingClock {
 }
 
 /// Reports the time between the start of a drift and the eviction. Returns a sentence about it.
-fn report_window(report: &mut Study, point: &Point, outcome: &Outcome, course: &Course) -> String {
+fn report_window(report: &mut Report, point: &Point, outcome: &Outcome, course: &Course) -> String {
     let after = outcome.evicted_s.unwrap_or(f64::INFINITY);
     let violations = outcome.violations;
     report.figure("from the start of a drift to the eviction", "s", after);
@@ -389,8 +384,8 @@ fn report_window(report: &mut Study, point: &Point, outcome: &Outcome, course: &
 }
 
 impl LyingClock {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)], courses: &[Course]) -> Study {
-        let mut report = Study::new(self, "A clock that drifts too fast", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)], courses: &[Course]) -> Report {
+        let mut report = Report::new(self, "A clock that drifts too fast", setup);
         // The last world has eviction on, and a drift that begins late.
         let (late, late_outcome) = &measured[measured.len() - 1];
         let window = report_window(&mut report, late, late_outcome, &courses[courses.len() - 1]);

@@ -3,7 +3,7 @@
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, ms_ns};
 use crate::report::{Axis, Chart, Report, Style, Table};
-use crate::study::{GROWTH_OF_EPSILON, Study};
+use crate::study::GROWTH_OF_EPSILON;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use proto::NodeId;
 use sim::history::Violation;
@@ -289,10 +289,6 @@ impl Experiment for Masters {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let point = |case| Point {
             case,
             poll_s: setup.get("poll"),
@@ -311,8 +307,8 @@ impl Experiment for Masters {
 }
 
 impl Masters {
-    fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Study {
-        let mut report = Study::new(self, "Masters that lie", setup);
+    fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Report {
+        let mut report = Report::new(self, "Masters that lie", setup);
         // The oscillator drifts by 0.3 of the applied rate, which four polls measure to a round trip.
         let applied_ms = setup.get("poll") * setup.get("applied_drift") / 1_000.0;
         let grows_ms = applied_ms.max(0.3 * applied_ms + setup.get("delay") / 2.0);

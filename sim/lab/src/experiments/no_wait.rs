@@ -7,7 +7,6 @@ use super::support::story::{self, Story};
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{mean, ms_ns, ms_us, per_thousand};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
-use crate::study::Study;
 use crate::timeline::Exhibit;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use parking_lot::Mutex;
@@ -144,10 +143,6 @@ impl Experiment for NoWait {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for wait in [true, false] {
             for step in STEPS {
@@ -175,8 +170,8 @@ impl NoWait {
         setup: &Setup,
         measured: &[(Point, Outcome)],
         exhibits: &[Option<Exhibit>],
-    ) -> Study {
-        let mut report = Study::new(self, "Commit wait off", setup);
+    ) -> Report {
+        let mut report = Report::new(self, "Commit wait off", setup);
         let of = |wait: bool| measured.iter().filter(move |(point, _)| point.wait == wait);
         let sums = |wait: bool| {
             of(wait).fold((0, 0), |(done, bad), (_, outcome)| {

@@ -5,7 +5,6 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, mean, ms_ns, ms_us};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
 use crate::statistics::{deviation, percentile};
-use crate::study::Study;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -162,10 +161,6 @@ impl Experiment for Participants {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for only_read in [false, true] {
             for (groups, ..) in TABLE_4 {
@@ -231,8 +226,8 @@ fn present(report: &mut Report, written: &[Vec<f64>], read: &[Vec<f64>]) {
 }
 
 impl Participants {
-    fn report(&self, setup: &Setup, written: &[Vec<f64>], read: &[Vec<f64>]) -> Study {
-        let mut report = Study::new(self, "Two-phase commit over many groups (Table 4)", setup);
+    fn report(&self, setup: &Setup, written: &[Vec<f64>], read: &[Vec<f64>]) -> Report {
+        let mut report = Report::new(self, "Two-phase commit over many groups (Table 4)", setup);
         present(&mut report, written, read);
         let row = |groups: u32| TABLE_4.partition_point(|(fewer, ..)| *fewer < groups);
         let one = report.figure("commit over 1 group", "ms", mean(&written[row(1)]));

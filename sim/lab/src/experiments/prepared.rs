@@ -5,7 +5,6 @@ use crate::Choice;
 use crate::experiments::support::sweep::sweep;
 use crate::run::{Halt, Outcome, play};
 use crate::scenario::Scenario;
-use crate::study::Study;
 use crate::sweep::OnlyStop;
 use crate::{Experiment, LabError, Parameter, Progress, Report, Setup};
 
@@ -15,7 +14,7 @@ pub(super) struct Prepared {
     pub question: &'static str,
     pub parameters: &'static [Parameter],
     /// Measures, and fills in the study.
-    pub run: fn(&mut Study, &Setup, &dyn Progress) -> Result<(), LabError>,
+    pub run: fn(&mut Report, &Setup, &dyn Progress) -> Result<(), LabError>,
 }
 
 impl Experiment for Prepared {
@@ -32,11 +31,7 @@ impl Experiment for Prepared {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
-        let mut study = Study::new(self, self.title, setup);
+        let mut study = Report::new(self, self.title, setup);
         (self.run)(&mut study, setup, progress)?;
         Ok(study)
     }
@@ -72,7 +67,7 @@ pub(super) fn play_all(
 
 /// Adds a finding that a latency is as predicted, within 10 % and a fifth of a millisecond.
 pub(super) fn find_near(
-    study: &mut Study,
+    study: &mut Report,
     what: &str,
     measured_ms: f64,
     predicted_ms: f64,

@@ -1,11 +1,11 @@
 //! Table 3 of the paper: operations with one, three and five replicas.
 
 use super::prepared::{Prepared, find_near, ms, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::{average, cell};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use sim::Party;
 
@@ -90,7 +90,7 @@ fn capacity(outcome: &Outcome) -> f64 {
     outcome.done() as f64 / servers.map(|(_, messages)| *messages).max().unwrap_or(0) as f64
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let scenarios = TABLE_3
         .iter()
         .flat_map(|row| OPERATIONS.map(|(workload, _)| scenario_of(row, workload, setup)));
@@ -161,7 +161,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
 }
 
 /// Adds a chart and a table. `pair` gives the measured and the published value.
-fn present(study: &mut Study, title: &str, unit: &str, pair: &dyn Fn(usize, usize) -> [f64; 2]) {
+fn present(study: &mut Report, title: &str, unit: &str, pair: &dyn Fn(usize, usize) -> [f64; 2]) {
     let mut table = Table::new(format!("{title} ({unit})"), &["replicas"]);
     let mut chart = Chart::new(title, Axis::new("replicas", ""), Axis::new("", unit));
     for (kind, (_, name)) in OPERATIONS.into_iter().enumerate() {

@@ -4,7 +4,7 @@ use super::support::sweep::{failed, seed_of};
 use super::support::{as_ms, mean, ms_ns};
 use crate::report::{Axis, Chart, Report, Style, Table, number};
 use crate::statistics::highest;
-use crate::study::{GROWTH_OF_EPSILON, Study};
+use crate::study::GROWTH_OF_EPSILON;
 use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use proto::NodeId;
 use sim::history::Violation;
@@ -226,10 +226,6 @@ impl Experiment for Sawtooth {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
-        Ok(self.study(setup, progress)?.report)
-    }
-
-    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let run = Run {
             poll_s: setup.get("poll"),
             applied_ppm: setup.get("applied_drift").round() as u32,
@@ -322,8 +318,8 @@ impl Sawtooth {
         run: Run,
         looks: &[Look],
         unchecked: &[Look],
-    ) -> Study {
-        let mut report = Study::new(self, "An oscillator beyond the applied rate", setup);
+    ) -> Report {
+        let mut report = Report::new(self, "An oscillator beyond the applied rate", setup);
         present(
             &mut report,
             "ε over time, if the daemon did not check its oscillator",
@@ -366,8 +362,8 @@ impl Sawtooth {
         report
     }
 
-    fn report(&self, setup: &Setup, run: Run, looks: &[Look]) -> Study {
-        let mut report = Study::new(self, "The sawtooth of ε", setup);
+    fn report(&self, setup: &Setup, run: Run, looks: &[Look]) -> Report {
+        let mut report = Report::new(self, "The sawtooth of ε", setup);
         present(&mut report, "ε over time", run, looks);
         let [calm, outage, after] = phases(run, looks);
         let low = report.figure("ε after a poll", "ms", lowest(calm));

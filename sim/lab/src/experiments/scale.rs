@@ -1,12 +1,12 @@
 //! Throughput with 3, 9, 27 and 81 servers, and the part that stops growing first.
 
 use super::prepared::{Prepared, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::cell;
 use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
 use crate::statistics::highest;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use proto::{GroupId, NodeId};
 use sim::Party;
@@ -105,7 +105,7 @@ fn point(servers: usize, outcome: &Outcome) -> Point {
     }
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let counts = SERVERS.into_iter().filter(|count| *count as u64 <= setup.count("servers"));
     let runs: Vec<_> = counts.flat_map(|count| [(count, false), (count, true)]).collect();
     let scenarios = runs.iter().map(|(count, has_index)| scenario_of(*count, *has_index, setup));
@@ -155,7 +155,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
 }
 
 /// Each pair has a run without the index, and one with it.
-fn present(study: &mut Study, pairs: &[[Point; 2]]) {
+fn present(study: &mut Report, pairs: &[[Point; 2]]) {
     let columns = [
         "servers",
         "transactions/s",

@@ -1,10 +1,10 @@
 //! Schema changes by a client whose clock is wrong.
 
 use super::prepared::{Prepared, ms, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::cell;
 use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 
 pub const EXPERIMENT: Prepared = Prepared {
@@ -47,7 +47,7 @@ const MEASURES: [Measure; 5] = [
     ("anomalies", |it| it.all_anomalies() as f64),
 ];
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let epsilon = setup.get("epsilon");
     let error = setup.get("error");
     let offsets = [-error, -error / 4.0, -epsilon, epsilon, error / 4.0, error];
@@ -94,7 +94,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     Ok(())
 }
 
-fn present(study: &mut Study, offsets: &[f64], outcomes: &[Outcome]) {
+fn present(study: &mut Report, offsets: &[f64], outcomes: &[Outcome]) {
     let mut table = Table::new(
         "What each error leads to",
         &[&["clock is ahead by (ms)"], &MEASURES.map(|it| it.0)[..]].concat(),

@@ -1,10 +1,10 @@
 //! Cluster time beside time masters, through a failure and at a distance.
 
 use super::prepared::{Prepared, ms, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::{average, cell};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use std::ops::Range;
 
@@ -54,7 +54,7 @@ fn measures(outcome: &Outcome) -> [f64; 4] {
     )
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let (trips, poll) = ([NEAR_MS, setup.get("round_trip")], ("poll", ms(1e3 * setup.get("poll"))));
     let sources = [
         vec![("epsilon", ms(0.0))],
@@ -117,7 +117,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     Ok(())
 }
 
-fn present(study: &mut Study, trips: [f64; 2], outcomes: &[Outcome]) {
+fn present(study: &mut Report, trips: [f64; 2], outcomes: &[Outcome]) {
     let columns = [
         "source",
         "round trip (ms)",

@@ -1,12 +1,12 @@
 //! Four orderings on the same servers and workload, against clock error and distance.
 
 use super::prepared::{Prepared, is_near, ms, play_all, scenario};
+use crate::Report;
 use crate::report::scenario::{anomalies, average, cell, explanation, promise};
 use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::{Ordering, Scenario};
 use crate::statistics::highest;
-use crate::study::Study;
 use crate::{LabError, Parameter, Progress, Setup};
 use history::Anomaly;
 
@@ -93,7 +93,7 @@ fn scenarios(point: Point, setup: &Setup) -> [Scenario; 4] {
     })
 }
 
-fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
+fn run(study: &mut Report, setup: &Setup, progress: &dyn Progress) -> Result<(), LabError> {
     let given = Point { epsilon_ms: setup.get("epsilon"), distance_ms: setup.get("distance") };
     let by_error =
         EPSILON_TIMES.map(|times| Point { epsilon_ms: times * given.epsilon_ms, ..given });
@@ -128,7 +128,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     Ok(())
 }
 
-fn headline(study: &mut Study, (point, outcomes): Measured<'_>) {
+fn headline(study: &mut Report, (point, outcomes): Measured<'_>) {
     for (name, unit, measure) in &MEASURES[..DRAWN] {
         for ((_, ordering), outcome) in Ordering::ALL.iter().zip(outcomes) {
             study.figure(format!("{}: {name}", ordering.title()), unit, measure(outcome));
@@ -160,7 +160,7 @@ fn headline(study: &mut Study, (point, outcomes): Measured<'_>) {
 }
 
 /// Compares the writes with those of plain clocks, which only replicate.
-fn costs(study: &mut Study, measured: &[Measured<'_>]) {
+fn costs(study: &mut Report, measured: &[Measured<'_>]) {
     let mut find = |what: &str, expected: &str, pair: &dyn Fn(&Measured<'_>) -> (f64, f64)| {
         let off_ms = highest(measured.iter().map(pair).map(|(is, should)| (is - should).abs()));
         let holds = measured.iter().map(pair).all(|(is, should)| is_near(is, should));
@@ -188,7 +188,7 @@ fn costs(study: &mut Study, measured: &[Measured<'_>]) {
     });
 }
 
-fn promises(study: &mut Study, measured: &[Measured<'_>]) {
+fn promises(study: &mut Report, measured: &[Measured<'_>]) {
     let of =
         |ordering: Ordering| measured.iter().map(move |(_, outcomes)| &outcomes[ordering as usize]);
     for (_, ordering) in Ordering::ALL {
@@ -218,7 +218,7 @@ fn promises(study: &mut Study, measured: &[Measured<'_>]) {
     }
 }
 
-fn controls(study: &mut Study, planted: &[Outcome; 4]) {
+fn controls(study: &mut Report, planted: &[Outcome; 4]) {
     let faults =
         ["no commit wait", "no restarts", "readers do not ask", "a timestamp for each row"];
     let mut table =

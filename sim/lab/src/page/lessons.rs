@@ -1,8 +1,9 @@
 //! The lessons. Each has a scenario, a setting to change, and a check of the run that follows.
 
 use crate::Choice;
+use crate::Report;
 use crate::scenario::Scenario;
-use crate::study::{Grade, Study};
+use crate::study::Grade;
 use crate::timeline::CLOCKS;
 use serde::Serialize;
 use std::ops::Range;
@@ -23,14 +24,14 @@ pub struct Lesson {
     messages: &'static [&'static str],
     pub knobs: [Knob; 1],
     #[serde(skip)]
-    is_solved: fn(&Study) -> bool,
+    is_solved: fn(&Report) -> bool,
     #[serde(skip)]
     pub answer: &'static str,
 }
 
 impl Lesson {
     /// Whether a run solves the lesson. Its scenario may differ only in the value of the slider.
-    pub fn accepts(&self, text: &str, choices: &[Choice], run: &Study) -> bool {
+    pub fn accepts(&self, text: &str, choices: &[Choice], run: &Report) -> bool {
         let settings = |text, choices: &[Choice]| format!("{:?}", Scenario::read(text, choices));
         let ([Knob { key, values, .. }], given) = (self.knobs, settings(text, choices));
         (self.is_solved)(run)
@@ -281,11 +282,11 @@ pub static LESSONS: [Lesson; 12] = [
     },
 ];
 
-fn is_good(run: &Study, topic: usize) -> bool {
+fn is_good(run: &Report, topic: usize) -> bool {
     run.verdicts[topic].grade == Grade::Good
 }
 
-fn has(run: &Study, figure: &str, range: Range<f64>) -> bool {
+fn has(run: &Report, figure: &str, range: Range<f64>) -> bool {
     run.value(figure).is_some_and(|value| range.contains(&value))
 }
 

@@ -3,10 +3,10 @@
 use super::scenario::{average, cell};
 use super::verdicts::time;
 use super::{Axis, Chart, Style, Table};
+use crate::Report;
 use crate::run::ClockCourse;
 use crate::scenario::{Event, MS, SECOND, Scenario};
 use crate::statistics::{highest, percentile};
-use crate::study::Study;
 
 /// The number of clocks in a chart, and of events that are marked.
 const CLOCKS_DRAWN: usize = 3;
@@ -66,7 +66,7 @@ pub fn eviction(clocks: &[ClockCourse]) -> Option<String> {
 }
 
 /// `anomalies` are the seconds at which they began.
-pub fn add(study: &mut Study, span: &Span, clocks: &[ClockCourse], anomalies: &[f64]) {
+pub fn add(study: &mut Report, span: &Span, clocks: &[ClockCourse], anomalies: &[f64]) {
     let Some(worst) = clocks.first() else { return };
     study.figure("error beyond the bound", "ms", worst.miss_ms);
     let epsilons = clocks.iter().flat_map(|clock| &clock.epsilon);
@@ -96,7 +96,7 @@ pub fn add(study: &mut Study, span: &Span, clocks: &[ClockCourse], anomalies: &[
 }
 
 /// Draws the masters, unless all are exact.
-pub fn add_masters(study: &mut Study, span: &Span, masters: &[ClockCourse]) {
+pub fn add_masters(study: &mut Report, span: &Span, masters: &[ClockCourse]) {
     let reach = |it: &ClockCourse| highest(it.error.iter().chain(&it.epsilon).map(|it| it.1));
     let mut inexact = Vec::from_iter(masters.iter().filter(|master| reach(master) > 0.0));
     inexact.sort_by(|a, b| b.miss_ms.total_cmp(&a.miss_ms).then(reach(b).total_cmp(&reach(a))));

@@ -2,28 +2,21 @@
 //! renamed, so a process that exits early never leaves an incomplete file under the final name.
 
 use super::{Report, csv, html, json};
-use crate::study::Study;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 /// Writes a report to `folder`, creating the folder if needed. The files are `report.html`,
-/// `data.csv`, `parameters.json`, each chart as SVG and, if there are tables, `tables.csv`. Returns their paths, with
+/// `data.csv`, `parameters.json`, each chart and picture as SVG and, if there are tables, `tables.csv`. Returns their paths, with
 /// the page first.
 ///
 /// # Errors
 /// If the folder or a file cannot be written. The error includes the path.
 pub fn write(report: &Report, folder: &Path) -> io::Result<Vec<PathBuf>> {
-    write_study(&report.clone().into(), folder)
-}
-
-/// Like [`write()`], with a file for each picture.
-pub fn write_study(study: &Study, folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let report = &study.report;
-    let pictures = Vec::from_iter(study.exhibits.iter().flat_map(|exhibit| &exhibit.pictures));
+    let pictures = Vec::from_iter(report.exhibits.iter().flat_map(|exhibit| &exhibit.pictures));
     let names: Vec<String> = pictures.iter().map(|picture| picture.file_name()).collect();
     let mut setup = json::setup(report);
-    if let Some(text) = &study.scenario {
+    if let Some(text) = &report.scenario {
         setup["scenario"] = text.as_str().into();
     }
     let parameters = format!("{setup:#}\n");
@@ -36,10 +29,10 @@ pub fn write_study(study: &Study, folder: &Path) -> io::Result<Vec<PathBuf>> {
         report.charts.iter().enumerate().map(|(at, it)| (html::chart_name(at, it), it)),
     );
     files.extend(
-        charts.iter().map(|(name, chart)| (&**name, html::chart_file(chart, &study.scale))),
+        charts.iter().map(|(name, chart)| (&**name, html::chart_file(chart, &report.scale))),
     );
     // Write the page last, so that all other files exist by the time it appears.
-    files.push(("report.html", html::study_page(study)));
+    files.push(("report.html", html::page(report)));
     let written: io::Result<Vec<PathBuf>> =
         files.iter().map(|(name, text)| write_file(folder, name, text)).collect();
     let mut written = written?;

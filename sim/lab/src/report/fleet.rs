@@ -4,10 +4,11 @@ use super::clocks::{self, Span};
 use super::scenario::{NAME, blank, cell};
 use super::verdicts::time;
 use super::{Style, Table};
+use crate::Report;
 use crate::run::fleet::Fleet;
 use crate::scenario::{MS, SECOND, Scenario};
 use crate::statistics::{highest, percentile};
-use crate::study::{GROWTH_OF_EPSILON, Grade, Study, Verdict};
+use crate::study::{GROWTH_OF_EPSILON, Grade, Verdict};
 
 const QUESTION: &str = "How large is ε in this fleet, and do its clocks keep their bounds?";
 pub const FIRST_LOSS: &str = "first loss of a bound";
@@ -16,7 +17,7 @@ const PERCENTILES: [f64; 3] = [90.0, 99.0, 99.9];
 const POLLS_IN_STEP: usize = 2_000;
 const STEPS: (usize, usize) = (10, 96);
 
-pub fn study(scenario: &Scenario, fleet: &Fleet, seed: u64, command: String) -> Study {
+pub fn study(scenario: &Scenario, fleet: &Fleet, seed: u64, command: String) -> Report {
     let mut study = blank(NAME, QUESTION, &scenario.title, seed, command);
     let span = Span::of(scenario, &scenario.events);
     let after_polls = percentiles(&mut study, scenario, fleet, &span);
@@ -65,7 +66,7 @@ fn honesty(fleet: &Fleet) -> Verdict {
     Verdict { topic: "Consistency", grade, text }
 }
 
-fn lifetime(study: &mut Study, fleet: &Fleet) -> Verdict {
+fn lifetime(study: &mut Report, fleet: &Fleet) -> Verdict {
     let losses =
         fleet.clocks.iter().filter_map(|clock| Some((clock, clock.notes.first_loss.as_ref()?)));
     let (grade, text) = match losses.clone().min_by_key(|(_, (at_ns, _))| *at_ns) {
@@ -82,7 +83,7 @@ fn lifetime(study: &mut Study, fleet: &Fleet) -> Verdict {
 
 /// Draws ε right after the polls, and returns a sentence on it. A clock without a bound counts as
 /// the widest.
-fn percentiles(study: &mut Study, scenario: &Scenario, fleet: &Fleet, span: &Span) -> String {
+fn percentiles(study: &mut Report, scenario: &Scenario, fleet: &Fleet, span: &Span) -> String {
     if fleet.polls.is_empty() {
         return String::new();
     }

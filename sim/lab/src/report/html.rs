@@ -13,7 +13,7 @@ use super::palette;
 use super::scenario::LATENCY;
 use super::{Chart, Finding, History, Report, Series, Style, Table};
 use crate::picture::Picture;
-use crate::study::{Grade, Scale, Study, Verdict};
+use crate::study::{Grade, Scale, Verdict};
 use crate::timeline::Exhibit;
 use crate::web;
 use std::borrow::Cow;
@@ -23,40 +23,37 @@ pub(super) const STYLE: &str = include_str!("page.css");
 
 /// Generates a report's page.
 pub fn page(report: &Report) -> String {
-    study_page(&report.clone().into())
-}
-
-pub(crate) fn study_page(study: &Study) -> String {
-    let Study { report, exhibits, .. } = study;
+    let exhibits = &report.exhibits;
     let mut body = String::new();
     body += &format!("<header>\n<p class=\"name\">meridian lab · {}</p>\n", escape(report.name));
     body += &format!("<h1>{}</h1>\n", escape(&report.title));
     body += &format!("<p class=\"question\">{}</p>\n", escape(report.question));
-    body += &verdicts_html(&study.verdicts);
+    body += &verdicts_html(&report.verdicts);
     body += &answer(report);
-    body.extend(study.defences.iter().map(|text| format!("<p>{}</p>\n", escape(text))));
+    body.extend(report.defences.iter().map(|text| format!("<p>{}</p>\n", escape(text))));
     body += "</header>\n<main>\n";
     body += &section("Timeline", exhibits.iter().map(exhibit_html));
-    let (findings, is_sweep) = (findings(report), study.unfolded < usize::MAX);
+    let (findings, is_sweep) = (findings(report), report.unfolded < usize::MAX);
     body += if is_sweep { "" } else { &findings };
     // The timeline draws the latencies of a scenario.
     let charts = report.charts.iter().enumerate();
-    let charts = charts.filter(|(_, chart)| study.scenario.is_none() || chart.title != LATENCY);
+    let charts = charts.filter(|(_, chart)| report.scenario.is_none() || chart.title != LATENCY);
     body += &section(
         "Charts",
         folded(
-            charts.map(|(at, chart)| chart_html(chart, &study.scale, Some(&chart_name(at, chart)))),
-            study.unfolded,
+            charts
+                .map(|(at, chart)| chart_html(chart, &report.scale, Some(&chart_name(at, chart)))),
+            report.unfolded,
         ),
     );
     body += if is_sweep { &findings } else { "" };
     body += &report.history.as_ref().map(story).unwrap_or_default();
-    body += &section("Numbers", folded(report.tables.iter().map(table_html), study.unfolded));
+    body += &section("Numbers", folded(report.tables.iter().map(table_html), report.unfolded));
     let paragraph = |note: &String| format!("<p>{}</p>\n", escape(note));
     body += &section("How to read this", report.notes.iter().map(paragraph));
     body += &section(
         "The scenario",
-        study.scenario.iter().map(|text| format!("<pre tabindex=\"0\">{}</pre>\n", escape(text))),
+        report.scenario.iter().map(|text| format!("<pre tabindex=\"0\">{}</pre>\n", escape(text))),
     );
     body += &repeat(report);
     body += "</main>\n";

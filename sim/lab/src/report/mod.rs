@@ -23,9 +23,11 @@ pub(crate) mod scenario;
 pub(crate) mod verdicts;
 
 use super::{Experiment, Setup};
+use crate::study::{Figure, Scale, Verdict};
+use crate::timeline::Exhibit;
 
 /// The answer to an experiment's question, with its evidence.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Report {
     /// The experiment's name on the command line.
     pub name: &'static str,
@@ -52,6 +54,22 @@ pub struct Report {
     pub history: Option<History>,
     /// The command that repeats the run.
     pub command: String,
+    /// The numbers of the headline, and those that a sweep compares.
+    pub figures: Vec<Figure>,
+    /// Pictures of single runs.
+    pub exhibits: Vec<Exhibit>,
+    /// Consistency, availability and cost. An experiment has none.
+    pub verdicts: Vec<Verdict>,
+    /// Whether a scenario has reached its end, with a success of each kind of transaction.
+    pub has_worked: bool,
+    /// The text of the scenario.
+    pub scenario: Option<String>,
+    /// The horizontal axis of the charts.
+    pub scale: Scale,
+    /// Which defences against wrong clocks were on, in words.
+    pub defences: Option<String>,
+    /// A report shows so many charts and tables, and folds the others away.
+    pub unfolded: usize,
 }
 
 /// A parameter with its value.
@@ -170,20 +188,15 @@ impl Report {
             unit: parameter.unit,
             what: parameter.what,
         };
-        Report {
-            name: experiment.name(),
-            title: title.into(),
-            question: experiment.question(),
-            summary: String::new(),
-            seed: setup.seed(),
-            parameters: setup.values().map(chosen).collect(),
-            findings: Vec::new(),
-            charts: Vec::new(),
-            tables: Vec::new(),
-            notes: Vec::new(),
-            history: None,
-            command: command(experiment.name(), setup),
-        }
+        let (name, parameters) = (experiment.name(), setup.values().map(chosen).collect());
+        let blank = scenario::blank(
+            name,
+            experiment.question(),
+            &title.into(),
+            setup.seed(),
+            command(name, setup),
+        );
+        Report { parameters, ..blank }
     }
 
     /// Sets the answer, in one or two sentences.

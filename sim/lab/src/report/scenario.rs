@@ -6,7 +6,7 @@ use crate::report::{Style, Table, number};
 use crate::run::{ClockCourse, Outcome};
 use crate::scenario::{MS, Mix, Ordering, SECOND, Scenario};
 use crate::statistics::{mean, percentile};
-use crate::study::{GROWTH_OF_EPSILON, Study};
+use crate::study::GROWTH_OF_EPSILON;
 use history::Anomaly;
 
 pub const NAME: &str = "scenario";
@@ -33,8 +33,8 @@ pub fn blank(
     title: &str,
     seed: u64,
     command: String,
-) -> Study {
-    Study::from(Report {
+) -> Report {
+    Report {
         name,
         title: title.into(),
         question,
@@ -47,10 +47,18 @@ pub fn blank(
         notes: Vec::new(),
         history: None,
         command,
-    })
+        figures: Vec::new(),
+        exhibits: Vec::new(),
+        verdicts: Vec::new(),
+        has_worked: false,
+        scenario: None,
+        scale: crate::study::Scale::Linear,
+        defences: None,
+        unfolded: usize::MAX,
+    }
 }
 
-pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String) -> Study {
+pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String) -> Report {
     let mut study = blank(NAME, QUESTION, &scenario.title, seed, command);
     study.figure("anomalies", "", outcome.all_anomalies() as f64);
     study.figure("stale reads", "", outcome.count(Anomaly::StaleRead) as f64);
@@ -248,7 +256,7 @@ fn failed_probes(outcome: &Outcome) -> usize {
     outcome.journal.schema_changes.iter().map(|change| change.failed_probes).sum()
 }
 
-fn findings(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn findings(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let is_wrong = wrong_clock(scenario, outcome).is_some();
     let expected = |promised| if is_wrong { "any: a clock exceeded its bound" } else { promised };
     study.find(
@@ -294,7 +302,7 @@ fn findings(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     }
 }
 
-fn invariants(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn invariants(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let excuse = match wrong_clock(scenario, outcome) {
         Some(_) => Some("any: a clock exceeded its bound"),
         None => scenario.permits(Anomaly::WriteSkew).then_some("any: snapshot isolation"),
@@ -316,7 +324,7 @@ fn invariants(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     }
 }
 
-fn steps(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn steps(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let Mix::Steps(steps) = &scenario.workload.mix else { return };
     let mut table =
         Table::new("Steps", &["step", "client", "does", "from (ms)", "to (ms)", "result"]);
@@ -335,7 +343,7 @@ fn steps(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     study.tabulate(table);
 }
 
-fn outages(study: &mut Study, outcome: &Outcome) {
+fn outages(study: &mut Report, outcome: &Outcome) {
     let mut table = Table::new("Outages", &["from (s)", "lasts (s)", "cause"]);
     for (outage, cause) in outcome.outages.iter().zip(&outcome.causes) {
         let [from, length] = [outage.start, outage.end - outage.start];
@@ -347,7 +355,7 @@ fn outages(study: &mut Study, outcome: &Outcome) {
     }
 }
 
-fn transactions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn transactions(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     if outcome.journal.timings.is_empty() {
         return;
     }
@@ -408,7 +416,7 @@ fn transactions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     study.tabulate(table);
 }
 
-fn schema_changes(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn schema_changes(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let mut table =
         Table::new("Schema changes", &["at (s)", "took (ms)", "done", "failed probes", "error"]);
     for change in &outcome.journal.schema_changes {
@@ -436,7 +444,7 @@ fn schema_changes(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     }
 }
 
-fn groups(study: &mut Study, scenario: &Scenario) {
+fn groups(study: &mut Report, scenario: &Scenario) {
     let mut table = Table::new("Groups at the start", &["group", "leader", "followers"]);
     for (number, group) in (1..).zip(&scenario.groups) {
         let servers = group.iter().map(|server| &scenario.machines[*server]);

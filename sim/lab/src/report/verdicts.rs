@@ -4,13 +4,14 @@
 use super::Table;
 use super::fleet::FIRST_LOSS;
 use super::scenario::{anomalies, cell, wrong_clock};
+use crate::Report;
 use crate::run::Outcome;
 use crate::scenario::{MS, Role, SECOND, Scenario};
 use crate::statistics::{highest, mean, percentile};
-use crate::study::{Grade, Study, Verdict};
+use crate::study::{Grade, Verdict};
 use std::collections::BTreeMap;
 
-pub fn add(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+pub fn add(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let judged = [
         ("Consistency", consistency(scenario, outcome)),
         ("Availability", availability(study, scenario, outcome)),
@@ -70,7 +71,7 @@ fn consistency(scenario: &Scenario, outcome: &Outcome) -> (Grade, String) {
     (Grade::Doubtful, format!("No anomaly found in {done}, but {doubt}."))
 }
 
-fn availability(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> (Grade, String) {
+fn availability(study: &mut Report, scenario: &Scenario, outcome: &Outcome) -> (Grade, String) {
     let successes = outcome.journal.entries.iter().filter(|entry| entry.failure.is_none());
     let end_ns = outcome.end_ns.min(scenario.duration_ns);
     let ends =
@@ -111,7 +112,7 @@ fn availability(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> (G
     }
 }
 
-fn cost(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> String {
+fn cost(study: &mut Report, scenario: &Scenario, outcome: &Outcome) -> String {
     let latencies: Vec<f64> =
         outcome.journal.timings.values().flat_map(|it| it.latencies_ms()).collect();
     let last = outcome.journal.entries.iter().rfind(|entry| entry.failure.is_none());
@@ -156,7 +157,7 @@ fn cost(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> String {
     )
 }
 
-fn regions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+fn regions(study: &mut Report, scenario: &Scenario, outcome: &Outcome) {
     let regions = Vec::from_iter(scenario.all(Role::Client).map(|(_, client)| client.region));
     let mut latencies: BTreeMap<usize, Vec<f64>> = BTreeMap::new();
     for sample in outcome.journal.timings.values().flat_map(|timing| &timing.samples) {
@@ -199,11 +200,11 @@ pub fn time(ns: i64) -> String {
 }
 
 /// The verdicts on several runs: for each topic, that of the worst run.
-pub fn of_runs(runs: &[&Study]) -> Vec<Verdict> {
+pub fn of_runs(runs: &[&Report]) -> Vec<Verdict> {
     let is_fleet = runs.iter().all(|run| run.value("anomalies").is_none());
     let worst = |(topic, figure): (usize, &str)| {
         let sign = if figure == FIRST_LOSS { -1.0 } else { 1.0 };
-        let rank = |run: &Study| {
+        let rank = |run: &Report| {
             (run.verdicts.get(topic).map(|it| it.grade), run.value(figure).map(|it| sign * it))
         };
         let worst =

@@ -1,10 +1,10 @@
 //! Tests of the settings that change during a run, of reads of the past, and of fleets.
 
 use super::tests::outcome;
-use crate::study::Study;
+use crate::Report;
 use crate::{Question, Silent};
 
-fn study(text: &str) -> Study {
+fn study(text: &str) -> Report {
     Question::text("", text).answer(1, &[], &Silent).unwrap()
 }
 
@@ -110,7 +110,7 @@ fn a_period_does_not_hide_between_the_regular_looks() {
         study(&format!("{fleet}clocks.all.wave = {{ amplitude = '31416ppm', period = '1s' }}"));
     assert_eq!(waving.value("error beyond the bound").map(f64::round), Some(6.0));
     let atomic = "clocks = { all.poll = '30s', m1 = { kind = 'atomic', sync_every = '1s', drift = '20000ppm' } }";
-    let summary = study(&format!("{fleet}{atomic}")).report.summary;
+    let summary = study(&format!("{fleet}{atomic}")).summary;
     assert!(summary.contains("1 of 3 time masters missed true time, by up to 20.0"), "{summary}");
 }
 

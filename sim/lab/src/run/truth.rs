@@ -40,7 +40,7 @@ impl Shown {
         let study = study(&scenario, &outcome, 0, String::new());
         let timeline = json!(study.exhibits[0].timeline);
         let pictures = study.exhibits[0].pictures.iter().map(|picture| picture.svg()).collect();
-        Shown { scenario, outcome, timeline, pictures, tables: study.report.tables }
+        Shown { scenario, outcome, timeline, pictures, tables: study.tables }
     }
 
     fn check(&self) -> Verdict {

@@ -1,10 +1,11 @@
 //! A threshold for each value of another key.
 
 use super::{QUESTION, Search};
+use crate::Report;
 use crate::question::shell_word;
 use crate::report::scenario::{blank, cell};
 use crate::report::{Axis, Chart, Style, Table};
-use crate::study::{Scale, Study};
+use crate::study::Scale;
 use crate::sweep::{OnlyStop, values_of};
 use crate::{Choice, Failure, Progress, Question};
 use std::ops::Range;
@@ -50,7 +51,7 @@ impl<'q> Curve<'q> {
     }
 
     /// Searches, on all cores.
-    pub fn run(&self, progress: &dyn Progress) -> Result<Study, Failure> {
+    pub fn run(&self, progress: &dyn Progress) -> Result<Report, Failure> {
         let Some(varied) = self.varied else { return self.searches[0].run(progress) };
         let (Search { question, seeds, dial, .. }, key) = (&self.searches[0], self.key);
         let other = &self.given[varied].0;
@@ -73,7 +74,7 @@ impl<'q> Curve<'q> {
                 &found.findings[0].expected,
                 found.holds(),
             );
-            table.row(vec![value.clone(), cell(threshold, 2), found.report.summary]);
+            table.row(vec![value.clone(), cell(threshold, 2), found.summary]);
             thresholds.push((&**value, threshold));
             progress.step();
         }
@@ -89,7 +90,7 @@ impl<'q> Curve<'q> {
         Ok(study)
     }
 
-    fn draw(&self, study: &mut Study, other: &str, thresholds: &[(&str, f64)]) {
+    fn draw(&self, study: &mut Report, other: &str, thresholds: &[(&str, f64)]) {
         let Search { question, dial, .. } = &self.searches[0];
         let numbers = thresholds.iter().map(|(value, _)| question.number(other, value));
         let (positions, unit, style) = match numbers.collect::<Option<(Vec<f64>, Vec<&str>)>>() {

@@ -1,7 +1,5 @@
 //! `meridian lab serve`: serves the [page] to this machine, and runs its scenarios.
 
-mod sliders;
-
 use crate::scenario::{Files, no_files};
 use crate::{FILE_BYTES_MAX, Failure, Progress, Question, page};
 use axum::Router;
@@ -71,8 +69,6 @@ pub fn run(
     let play = |body: Bytes| work(move |progress| Ok(page::answer(&body, files, progress)));
     let routes = routes
         .route("/play", post(play))
-        .route("/scenario.toml", get(([(CONTENT_TYPE, "application/toml")], sliders::SCENARIO)))
-        .route("/run", post(sliders::simulate))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(from_fn(guard));
     listener.set_nonblocking(true)?;

@@ -46,7 +46,7 @@ fn a_sweep_holds_the_values_of_its_single_runs() {
 fn named_values_are_the_axis() {
     let given = [("ordering".into(), "truetime,plain".into())];
     let study = Sweep::new(&question(), &given, 0..=1).unwrap().run(&Silent, None).unwrap().study;
-    let page = crate::report::html::study_page(&study);
+    let page = crate::report::html::page(&study);
     assert_eq!(study.charts[0].x.label, "ordering");
     assert!(page.contains("\nplain\n</text>") && page.contains("duration = &#39;1s&#39;"));
 }
@@ -81,7 +81,7 @@ fn a_sweep_leads_with_anomalies_or_the_chosen_figure_and_never_with_its_input() 
         sweep.figure = figure.map(String::from);
         let study = sweep.run(&Silent, None).unwrap().study;
         assert_eq!((&*study.charts[0].title, &study.scale), (first, &scale), "{}", study.summary);
-        let page = crate::report::html::study_page(&study);
+        let page = crate::report::html::page(&study);
         assert_eq!(
             page.contains("\n0.1\n</text>") && page.contains("logarithmic (ms)"),
             scale == Scale::Logarithmic
