@@ -52,7 +52,6 @@
 //! the temporary ones of [`sorter`].
 
 pub mod execute;
-pub mod functions;
 pub mod plants;
 pub mod postgres;
 pub mod query;
@@ -94,7 +93,7 @@ pub use query::parsed::check_time_zone;
 pub use query::place::leave_connection;
 pub use query::place::on_connection;
 pub use query::stored::refuse_pending;
-pub use scalar::declarations::all as declarations;
+pub use scalar::declarations::{self, Declaration};
 pub use scalar::functions::requests::SecureContext;
 pub use sessions::Doing;
 pub use sessions::Interface;

@@ -4,19 +4,19 @@
 use super::mutate::Text;
 use super::random::Random;
 use super::values::{TYPES, value};
-use sql::functions::FUNCTIONS;
+use sql::declarations::listed;
 use sql::{Literal, PartKind, parts};
 use tables::{Type, Value, kind_name};
 
 /// Generates a query that calls a function. Half of the calls take their arguments from the rows of
 /// an array, because functions have separate code paths for columns and constants.
 pub fn call(random: &mut Random) -> Text {
-    let function = random.pick(FUNCTIONS);
-    let has_rows = matches!(function.group, "aggregates" | "windows");
+    let function = random.pick(listed());
+    let has_rows = matches!(function.help().group.name(), "aggregates" | "windows");
     let by_column = !has_rows && random.percent(50);
     let mut text = vec!["SELECT ".to_owned()];
     let mut columns = Vec::new();
-    for part in split(function.example) {
+    for part in split(function.help().example) {
         match part {
             Part::Literal(old, of) if random.percent(85) => {
                 let of = if random.percent(15) { *random.pick(&TYPES) } else { of };
@@ -134,12 +134,12 @@ mod tests {
             "JSON JSON '1'",
         ];
         assert_eq!(found, expected);
-        for function in FUNCTIONS {
+        for function in listed() {
             let text = |part: &Part<'_>| match part {
                 Part::Literal(text, _) | Part::Other(text) => (*text).to_owned(),
             };
-            let parts = split(function.example);
-            assert_eq!(parts.iter().map(text).collect::<String>(), function.example);
+            let parts = split(function.help().example);
+            assert_eq!(parts.iter().map(text).collect::<String>(), function.help().example);
         }
     }
 }

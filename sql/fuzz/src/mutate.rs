@@ -6,7 +6,7 @@
 
 use super::examples::STATEMENTS;
 use super::random::Random;
-use sql::functions::FUNCTIONS;
+use sql::declarations::listed;
 use sql::parts;
 use std::sync::LazyLock;
 
@@ -16,12 +16,12 @@ pub type Text = Vec<String>;
 /// The example calls and example statements, as tokens. Each statement is listed several times,
 /// because there are fewer statements than functions.
 static EXAMPLES: LazyLock<Vec<Text>> = LazyLock::new(|| {
-    let calls = FUNCTIONS.iter().map(|function| {
-        let source = match function.group {
+    let calls = listed().iter().copied().map(|function| {
+        let source = match function.help().group.name() {
             "aggregates" | "windows" => " FROM UNNEST([1, 2, 3]) AS x",
             _ => "",
         };
-        tokens(&format!("SELECT {}{source}", function.example))
+        tokens(&format!("SELECT {}{source}", function.help().example))
     });
     let statements = STATEMENTS.iter().flat_map(|statement| vec![tokens(statement); 5]);
     calls.chain(statements).collect()

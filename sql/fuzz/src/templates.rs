@@ -6,7 +6,7 @@
 //! sense for it.
 
 use ::tables::{Type, Value, kind_name, unescape_bytes};
-use sql::functions::{FUNCTIONS, Function};
+use sql::declarations::{Declaration, listed};
 use sql::{Literal, Part, PartKind, parts};
 use std::sync::LazyLock;
 
@@ -111,7 +111,7 @@ pub static SUBSTITUTE_TEMPLATES: LazyLock<Vec<Template>> =
 
 /// All other templates: the examples from the function reference, plus operators and conversions.
 pub static TEMPLATES: LazyLock<Vec<Template>> = LazyLock::new(|| {
-    let functions = FUNCTIONS.iter().filter(|function| substitute(function).is_none());
+    let functions = listed().iter().copied().filter(|function| substitute(function).is_none());
     let functions = functions.map(Template::of_function);
     let casts = TARGETS.iter().flat_map(|target| {
         ["CAST", "SAFE_CAST"].map(|cast| Template::of(&format!("{cast}('12' AS {target})")))
@@ -120,17 +120,17 @@ pub static TEMPLATES: LazyLock<Vec<Template>> = LazyLock::new(|| {
     all.filter(|template| template.is_aggregate || !template.arguments.is_empty()).collect()
 });
 
-fn substitute(function: &Function) -> Option<&'static str> {
+fn substitute(function: &Declaration) -> Option<&'static str> {
     SUBSTITUTES.iter().find(|(name, _)| *name == function.name).map(|(_, call)| *call)
 }
 
 impl Template {
     /// Returns the template for an entry in the function reference.
-    pub fn of_function(function: &Function) -> Template {
+    pub fn of_function(function: &Declaration) -> Template {
         match substitute(function) {
             Some(call) => Template::of_column(call),
-            None if function.is_aggregate() => Template::of_column(function.example),
-            None => Template::of(function.example),
+            None if function.help().is_aggregate() => Template::of_column(function.help().example),
+            None => Template::of(function.help().example),
         }
     }
 
@@ -311,12 +311,12 @@ mod tests {
 
     #[test]
     fn every_function_has_a_template() {
-        for function in FUNCTIONS {
+        for function in listed() {
             let name = function.name;
             let template = Template::of_function(function);
             let is_drawn =
                 TEMPLATES.contains(&template) || SUBSTITUTE_TEMPLATES.contains(&template);
-            let can_be_compared = !function.varies() || substitute(function).is_some();
+            let can_be_compared = !function.help().varies() || substitute(function).is_some();
             assert!(is_drawn && can_be_compared, "add a call of {name} to SUBSTITUTES");
             assert!(template.texts.concat().contains(name), "the template does not call {name}");
         }

@@ -1,6 +1,6 @@
 //! Turns panics into errors, and adds hints to the errors of the binder.
 
-use crate::functions::FUNCTIONS;
+use scalar::declarations::listed;
 use std::any::Any;
 use tables::{Code, Error};
 
@@ -28,8 +28,9 @@ pub(crate) fn with_signatures(error: Error) -> Error {
 }
 
 /// Returns a hint that lists a function's signatures, or `None` if the function is not in
-/// `FUNCTIONS`.
+/// the reference.
 fn accepted(name: &str) -> Option<String> {
-    let function = FUNCTIONS.iter().find(|function| function.name.eq_ignore_ascii_case(name))?;
-    Some(format!("the types of {} are {}", function.name, function.signatures().join(" or ")))
+    let function =
+        listed().iter().copied().find(|function| function.name.eq_ignore_ascii_case(name))?;
+    Some(format!("the types of {} are {}", function.name, function.types().join(" or ")))
 }

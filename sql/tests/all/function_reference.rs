@@ -8,25 +8,30 @@ async fn every_example_of_the_reference_is_right() {
     let (_, database) = database().await;
     let mut s = database.session();
     let mut wrong = Vec::new();
-    for function in sql::functions::FUNCTIONS {
-        let source = match function.group {
+    for function in sql::declarations::listed() {
+        let source = match function.help().group.name() {
             "aggregates" | "windows" => " FROM UNNEST([1, 2, 3]) AS x",
             _ => "",
         };
-        let found = result_text(&mut s, &format!("SELECT {}{source}", function.example)).await;
+        let found =
+            result_text(&mut s, &format!("SELECT {}{source}", function.help().example)).await;
         let first = found.lines().next().unwrap_or_default();
         let is_error =
             first.split_once(": ").is_some_and(|(kind, _)| kind.chars().all(char::is_alphabetic));
-        if (function.result.is_empty() && is_error)
-            || (!function.result.is_empty() && first != function.result)
+        if (function.help().result.is_empty() && is_error)
+            || (!function.help().result.is_empty() && first != function.help().result)
         {
-            wrong.push(format!("{}: {found}, not {}", function.example, function.result));
+            wrong.push(format!(
+                "{}: {found}, not {}",
+                function.help().example,
+                function.help().result
+            ));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// `docs/reference/functions.md` is generated from `sql::functions::FUNCTIONS`. Set
+/// `docs/reference/functions.md` is generated from the declarations. Set
 /// `MERIDIAN_WRITE_DOCS=1` to regenerate it.
 #[test]
 fn the_page_of_functions_is_up_to_date() {
@@ -41,23 +46,23 @@ fn the_page_of_functions_is_up_to_date() {
                     They are described under [columns](sql/schema.md#columns).\n"
         .to_owned();
     let mut group = "";
-    for function in sql::functions::FUNCTIONS {
-        if function.group != group {
-            group = function.group;
+    for function in sql::declarations::listed() {
+        if function.help().group.name() != group {
+            group = function.help().group.name();
             let title = format!("{}{}", group[..1].to_uppercase(), &group[1..]);
             page.push_str(&format!(
                 "\n## {title}\n\n| function | types | result | example |\n|---|---|---|---|\n"
             ));
         }
         let cell = |text: &str| text.replace('|', "\\|");
-        let result = match function.result {
+        let result = match function.help().result {
             "" => String::new(),
             result => format!(" → `{}`", cell(result)),
         };
         let (name, arguments, help) =
-            (function.name, cell(function.arguments), cell(function.help));
-        let example = cell(function.example);
-        let types = function.signatures().join("`<br>`");
+            (function.name, cell(function.help().arguments), cell(function.help().summary));
+        let example = cell(function.help().example);
+        let types = function.types().join("`<br>`");
         page.push_str(&format!(
             "| `{name}({arguments})` | `{types}` | {help} | `{example}`{result} |\n"
         ));

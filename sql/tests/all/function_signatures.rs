@@ -2,7 +2,7 @@
 //! the result must have the documented type.
 
 use crate::fake_groups::{database, run_script};
-use sql::functions::{FUNCTIONS, Function};
+use sql::declarations::{Declaration, listed};
 use sql::kind_name;
 
 /// The types used in signatures, each with a sample constant. Table `t` has a column and an array
@@ -79,13 +79,13 @@ fn lists(arguments: &str) -> Vec<String> {
 
 /// Formats a call with columns as arguments. Aggregate and window functions get constants instead,
 /// because some of their arguments cannot be columns.
-fn call(function: &Function, list: &str, result: &str) -> String {
+fn call(function: &Declaration, list: &str, result: &str) -> String {
     let (mut arguments, mut before) = (String::new(), "");
     for part in list.split_inclusive([' ', ',']) {
         let word = part.trim_end_matches([' ', ',']);
         let value = match (word, TYPES.iter().find(|(of, _)| *of == word)) {
             _ if before == "AS" => word.to_owned(),
-            (_, Some((_, constant))) if function.is_aggregate() => (*constant).to_owned(),
+            (_, Some((_, constant))) if function.help().is_aggregate() => (*constant).to_owned(),
             (_, known) if known.is_some() || word.starts_with("ARRAY<") => column(word),
             ("unit", _) => "DAY".to_owned(),
             ("INTERVAL", _) if !part.ends_with(' ') => "INTERVAL 1 DAY".to_owned(),
@@ -104,15 +104,15 @@ fn call(function: &Function, list: &str, result: &str) -> String {
         }
         "REPLACE_FIELDS" => format!("{call}.field"),
         "ERROR" => format!("IF(c_bool, {}, {call})", column(result)),
-        _ if function.group == "windows" => format!("{call} OVER (ORDER BY id)"),
+        _ if function.help().group.name() == "windows" => format!("{call} OVER (ORDER BY id)"),
         _ => call,
     }
 }
 
 /// Returns a call for each of a function's signatures, along with its result type.
-pub fn calls(function: &Function) -> Vec<(String, String)> {
+pub fn calls(function: &Declaration) -> Vec<(String, String)> {
     let mut calls = Vec::new();
-    for signature in function.signatures().into_iter().flat_map(instances) {
+    for signature in function.types().iter().map(String::as_str).flat_map(instances) {
         let (arguments, result) = signature[1..].split_once(") -> ").expect(&signature);
         // A query cannot return a STRUCT, so the call returns its field.
         let result = if result == "STRUCT" { "INT64" } else { result };
@@ -128,8 +128,8 @@ pub fn calls(function: &Function) -> Vec<(String, String)> {
 async fn every_signature_of_the_reference_is_right() {
     let mut s = database().await.1.session();
     run_script(&mut s, &create()).await;
-    let (aggregates, others): (Vec<&Function>, Vec<&Function>) =
-        FUNCTIONS.iter().partition(|function| function.group == "aggregates");
+    let (aggregates, others): (Vec<&Declaration>, Vec<&Declaration>) =
+        listed().iter().copied().partition(|function| function.help().group.name() == "aggregates");
     for functions in [aggregates, others] {
         let expected: Vec<(String, String)> = functions.into_iter().flat_map(calls).collect();
         for batch in expected.chunks(BATCH) {

@@ -3,7 +3,7 @@
 
 use crate::fake_groups::{assert_answers, database, run_script};
 use crate::function_signatures::{TYPES, calls, column, create};
-use sql::functions::{FUNCTIONS, Function};
+use sql::declarations::{Declaration, listed};
 use sql::{ErrorKind, Row, Session};
 
 /// The number of calls per table.
@@ -89,17 +89,20 @@ async fn check_over_rows(session: &mut Session, calls: &[Call]) {
 }
 
 /// All functions except those over several rows. `ARRAY` takes a subquery, and a table has no request.
-fn of_one_row() -> impl Iterator<Item = &'static Function> {
+fn of_one_row() -> impl Iterator<Item = &'static Declaration> {
     let is_special = |name| matches!(name, "ARRAY" | "SECURE_CONTEXT");
-    FUNCTIONS.iter().filter(move |function| !function.is_aggregate() && !is_special(function.name))
+    listed()
+        .iter()
+        .copied()
+        .filter(move |function| !function.help().is_aggregate() && !is_special(function.name))
 }
 
 #[tokio::test]
 async fn every_example_has_its_result_in_all_four_places() {
     let mut s = session().await;
     let mut examples = Vec::new();
-    for function in of_one_row().filter(|function| !function.varies()) {
-        examples.push(queried(&mut s, function.example).await.expect(function.example));
+    for function in of_one_row().filter(|function| !function.help().varies()) {
+        examples.push(queried(&mut s, function.help().example).await.expect(function.name));
     }
     for calls in examples.chunks(BATCH) {
         check_over_rows(&mut s, calls).await;
@@ -114,7 +117,7 @@ async fn every_example_has_its_result_in_all_four_places() {
 async fn every_signature_takes_columns_outside_a_query() {
     let mut s = session().await;
     let (mut valid, mut count) = (Vec::new(), 0);
-    for (text, _) in of_one_row().filter(|function| !function.varies()).flat_map(calls) {
+    for (text, _) in of_one_row().filter(|function| !function.help().varies()).flat_map(calls) {
         valid.extend(queried(&mut s, &text).await);
         count += 1;
     }
@@ -127,9 +130,9 @@ async fn every_signature_takes_columns_outside_a_query() {
 #[tokio::test]
 async fn functions_whose_results_vary_work_in_defaults_and_then_return() {
     let mut s = session().await;
-    for function in of_one_row().filter(|function| function.varies()) {
+    for function in of_one_row().filter(|function| function.help().varies()) {
         let Call { text, data_type, .. } =
-            queried(&mut s, function.example).await.expect(function.example);
+            queried(&mut s, function.help().example).await.expect(function.name);
         let declared = format!("v {data_type} DEFAULT ({text})");
         let found = inserted(&mut s, &declared, &format!("v, {text}")).await.concat();
         assert_eq!(found.iter().filter(|value| !value.is_null()).count(), 4, "{text}");
@@ -140,7 +143,11 @@ async fn functions_whose_results_vary_work_in_defaults_and_then_return() {
 async fn functions_over_several_rows_are_refused_in_all_four_places() {
     let mut s = database().await.1.session();
     run_script(&mut s, "CREATE TABLE t (x INT64) PRIMARY KEY (x)").await;
-    for Function { example, .. } in FUNCTIONS.iter().filter(|function| function.is_aggregate()) {
+    for example in listed()
+        .iter()
+        .filter(|function| function.help().is_aggregate())
+        .map(|function| function.help().example)
+    {
         let value = format!("{example} IS NULL");
         let constant = value.replace('x', "1");
         for sql in [

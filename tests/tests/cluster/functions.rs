@@ -6,7 +6,7 @@ use client::{Cluster as Connection, ConnectOptions, Universe};
 use fuzz::functions::{self, Calls};
 use fuzz::random::Random;
 use fuzz::templates::{Template, expression};
-use sql::functions::FUNCTIONS;
+use sql::declarations::listed;
 use sql::{Row, Session, Value};
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ fn functions_have_the_same_values_on_servers_and_in_a_folder() {
 /// columns of one row, and as columns of several rows. All forms must return the same rows in both
 /// sessions.
 async fn compare_all_functions(mut sessions: [&mut Session; 2]) {
-    let templates: Vec<Template> = FUNCTIONS.iter().map(Template::of_function).collect();
+    let templates: Vec<Template> = listed().iter().copied().map(Template::of_function).collect();
     let mut values: Vec<&Value> = Vec::new();
     for value in templates.iter().flat_map(|template| &template.arguments) {
         if !values.contains(&value) {

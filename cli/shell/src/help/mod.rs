@@ -124,10 +124,15 @@ fn google_functions() -> Vec<Function> {
         returns_rows: false,
         result: Some(result),
     };
-    let listed = sql::functions::FUNCTIONS.iter().map(|listed| {
-        function(listed.name, listed.arguments, listed.signatures().join("; "), listed.help)
+    let listed = sql::declarations::listed().iter().copied().map(|listed| {
+        function(
+            listed.name,
+            listed.help().arguments,
+            listed.types().join("; "),
+            listed.help().summary,
+        )
     });
-    let others = sql::declarations().filter_map(|declared| {
+    let others = sql::declarations::all().filter_map(|declared| {
         let usage = declared.usage?;
         Some(function(declared.name, usage.arguments, declared.types().join("; "), usage.summary))
     });

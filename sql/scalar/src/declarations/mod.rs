@@ -139,7 +139,38 @@ pub enum Binding {
     Special,
 }
 
+/// The functions of the reference, by group and then by name. Tests run each example and check each
+/// signature.
+pub fn listed() -> &'static [&'static Declaration] {
+    static LISTED: std::sync::LazyLock<Vec<&Declaration>> = std::sync::LazyLock::new(|| {
+        let mut listed = Vec::from_iter(all().filter(|declaration| declaration.help.is_some()));
+        listed.sort_by_key(|declaration| (declaration.help().group as u8, declaration.name));
+        listed
+    });
+    &LISTED
+}
+
+impl Help {
+    /// Whether two calls with the same arguments can return different results.
+    pub fn varies(&self) -> bool {
+        self.result.is_empty()
+    }
+
+    /// Whether the function computes its value from several rows.
+    pub fn is_aggregate(&self) -> bool {
+        matches!(self.group, Group::Aggregates | Group::Windows)
+    }
+}
+
 impl Declaration {
+    /// The function's entry in the reference.
+    ///
+    /// # Panics
+    /// If the function is not [listed].
+    pub fn help(&self) -> &Help {
+        self.help.as_ref().expect("the function is listed")
+    }
+
     /// Returns the types for the reference, for example `(STRING, INT64[, INT64]) -> STRING`.
     pub fn types(&self) -> Vec<String> {
         if !self.shown_types.is_empty() {
