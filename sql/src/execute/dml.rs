@@ -347,11 +347,10 @@ impl<'c> Change<'c> {
     ) -> Result<()> {
         for index in (0..columns.len()).rev() {
             let column = columns[index];
-            let is_ignored =
-                matches!(
-                    table.columns()[column].numbering,
-                    Some(Numbering::Always | Numbering::ByDefault)
-                ) && self.parsed.clauses().is_some_and(|clauses| clauses.ignores_identity);
+            let is_ignored = matches!(
+                table.columns()[column].numbering,
+                Some(Numbering::Always | Numbering::ByDefault)
+            ) && matches!(self.parsed.statement(), Ast::Dml(Dml::Insert(insert), _) if insert.ignores_identity);
             let open: Vec<usize> = (0..given.len())
                 .filter(|row| is_ignored || is_default(&given[*row][index]))
                 .collect();

@@ -32,8 +32,8 @@ use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use super::{operator, show, users};
-use crate::parser::Ast;
 use crate::parser::session::staleness_text;
+use crate::parser::{Ast, Dml};
 use crate::parser::{SchemaCommand, SessionCommand};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
@@ -275,8 +275,8 @@ impl Session {
             Ast::Partitioned(change) => {
                 Box::pin(self.partitioned(&parsed.part(change), params)).await
             }
-            Ast::Dml(_, clauses)
-                if clauses.is_truncate && !self.in_transaction() && self.timeout.is_none() =>
+            Ast::Dml(Dml::Delete(delete), _)
+                if delete.is_truncate && !self.in_transaction() && self.timeout.is_none() =>
             {
                 Box::pin(self.truncate(parsed, params)).await
             }

@@ -129,11 +129,8 @@ impl Parsed {
             Ast::Query(query) | Ast::Explain { query, .. } => pending::refuse_in(query)?,
             Ast::Dml(Dml::Update(update), _) => pending::refuse_in(&update.filter)?,
             Ast::Dml(Dml::Delete(delete), _) => pending::refuse_in(&delete.filter)?,
-            Ast::Dml(Dml::Insert(_), clauses) => {
-                clauses
-                    .conflict
-                    .iter()
-                    .try_for_each(|clause| pending::refuse_in(&clause.filter))?;
+            Ast::Dml(Dml::Insert(insert), _) => {
+                insert.conflict.iter().try_for_each(|clause| pending::refuse_in(&clause.filter))?;
             }
             _ => {}
         }
@@ -523,8 +520,8 @@ impl Parsed {
 
     /// The `ON CONFLICT` clause of an `INSERT`.
     pub(crate) fn conflict(&self) -> Option<&OnConflict> {
-        let Ast::Dml(_, clauses) = self.statement() else { return None };
-        clauses.conflict.as_ref()
+        let Ast::Dml(change, _) = self.statement() else { return None };
+        change.conflict()
     }
 
     /// The clauses of a change of rows.
@@ -535,7 +532,8 @@ impl Parsed {
 
     /// The alias of an `INSERT`'s table.
     pub(crate) fn alias(&self) -> Option<&str> {
-        self.clauses()?.alias.as_deref()
+        let Ast::Dml(Dml::Insert(insert), _) = self.statement() else { return None };
+        insert.alias.as_deref()
     }
 
     /// The row count given in `ASSERT_ROWS_MODIFIED`.

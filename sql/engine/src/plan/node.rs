@@ -18,7 +18,7 @@ use tables::Result;
 use tables::catalog::claims::RowLock;
 use tables::catalog::{Path, Table};
 
-/// The primary key or an index, as the source of a scan's rows. `AccessPath` is its released name.
+/// The primary key or an index, as the source of a scan's rows.
 pub(crate) use tables::read::AccessPath;
 
 /// A step of a plan, with what the planner knows about its rows.

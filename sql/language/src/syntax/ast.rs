@@ -1,5 +1,4 @@
-//! The syntax tree of a statement, grouped by the part that runs it. No program sees it, so it can
-//! grow.
+//! The syntax tree of a statement, grouped by the part that runs it.
 
 #![allow(missing_docs, reason = "most variants are named after their statements")]
 
@@ -54,29 +53,25 @@ pub enum Dml {
     Delete(Delete),
 }
 
-/// The clauses of a [`Dml`] statement for which its released struct has no field.
+impl Dml {
+    /// The `ON CONFLICT` clause of an `INSERT`.
+    pub fn conflict(&self) -> Option<&OnConflict> {
+        let Dml::Insert(insert) = self else { return None };
+        insert.conflict.as_deref()
+    }
+}
+
+/// The clauses that several kinds of [`Dml`] statements share.
 #[derive(Clone, Default)]
 pub struct Clauses {
     /// The names before the last one in `SET a.b.c`, with the position of that assignment.
     pub(crate) prefixes: Vec<(usize, Vec<sqlparser::ast::Ident>)>,
-    /// `ON CONFLICT`.
-    pub conflict: Option<OnConflict>,
     /// The `ASSERT_ROWS_MODIFIED` count.
     pub asserted: Option<Expr>,
-    /// Whether a `DELETE` is written as `TRUNCATE`.
-    pub is_truncate: bool,
     /// `WITH` before an `UPDATE` or a `DELETE`.
     pub with: Option<With>,
     /// The tables of `UPDATE … FROM` or `DELETE … USING`.
     pub from: Vec<TableWithJoins>,
-    /// The alias of an `INSERT`'s table.
-    pub alias: Option<String>,
-    /// Whether an `INSERT` has `OVERRIDING SYSTEM VALUE`.
-    pub overrides_identity: bool,
-    /// `INSERT OR REPLACE`, which must have a value for each column.
-    pub replaces: bool,
-    /// `OVERRIDING USER VALUE`.
-    pub ignores_identity: bool,
     /// A spelling that Cloud Spanner lacks, and what to write there.
     pub foreign: Option<(&'static str, &'static str)>,
 }

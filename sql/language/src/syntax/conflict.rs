@@ -4,7 +4,7 @@ use super::dml::Name;
 use sqlparser::ast::Expr;
 
 /// `ON CONFLICT [(columns)] DO …`.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct OnConflict {
     /// The columns of a unique key. An empty list matches all unique keys.
     pub target: Vec<Name>,

@@ -1,5 +1,6 @@
 //! The trees of `INSERT`, `UPDATE` and `DELETE`.
 
+use super::conflict::OnConflict;
 use sqlparser::ast::{Expr, Query, SelectItem};
 use tables::Position;
 use tables::write::InsertKind;
@@ -31,11 +32,21 @@ pub struct Insert {
     pub kind: InsertKind,
     /// The table.
     pub table: Name,
+    /// The table alias.
+    pub alias: Option<String>,
     /// The listed columns. `None` means all columns that `SELECT *` returns, except generated
     /// columns.
     pub columns: Option<Vec<Name>>,
     /// The rows.
     pub source: InsertSource,
+    /// `INSERT OR REPLACE`, which must have a value for each column.
+    pub replaces: bool,
+    /// `OVERRIDING SYSTEM VALUE`.
+    pub overrides_identity: bool,
+    /// `OVERRIDING USER VALUE`.
+    pub ignores_identity: bool,
+    /// `ON CONFLICT`.
+    pub conflict: Option<Box<OnConflict>>,
     /// `THEN RETURN`.
     pub returning: Option<Returning>,
 }
@@ -67,6 +78,8 @@ pub struct Update {
 /// A `DELETE` statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delete {
+    /// Whether the statement is written as `TRUNCATE`.
+    pub is_truncate: bool,
     /// The table.
     pub table: Name,
     /// The table alias.

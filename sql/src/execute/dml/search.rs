@@ -46,12 +46,12 @@ impl<'s> Statement<'s> {
         table: &Table,
     ) -> Result<Vec<usize>> {
         let mut columns = insert_columns(insert.columns.as_deref(), table)?;
-        if self.parsed.clauses().is_some_and(|clauses| clauses.replaces) {
+        if insert.replaces {
             check_replaced(table, &columns)?;
         }
-        let Some(clauses) = self.parsed.clauses().filter(|_| self.parsed.postgres.is_some()) else {
+        if self.parsed.postgres.is_none() {
             return Ok(columns);
-        };
+        }
         if insert.columns.is_none() {
             columns = Vec::from_iter(
                 (0..table.columns().len()).filter(|at| is_listed(&table.columns()[*at])),
@@ -71,7 +71,7 @@ impl<'s> Statement<'s> {
                 }
                 InsertSource::Query(_) => true,
             };
-            if is_given && !clauses.overrides_identity && !clauses.ignores_identity {
+            if is_given && !insert.overrides_identity && !insert.ignores_identity {
                 check_settable(&table.columns()[*position])?;
             }
         }

@@ -68,19 +68,16 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
     let is_source = parser.peek_keyword(Keyword::VALUES)
         || parser.peek_keyword(Keyword::DEFAULT)
         || is_query(&parser.peek_token().token);
-    if parser.peek_keyword(Keyword::AS)
+    let has_alias = parser.peek_keyword(Keyword::AS)
         || !is_source
             && parser.peek_nth_token(1).token == Token::LParen
-            && !parser.peek_keyword(Keyword::VALUE)
-    {
-        clauses.alias = alias(parser)?;
-    }
+            && !parser.peek_keyword(Keyword::VALUE);
+    let alias = if has_alias { alias(parser)? } else { None };
     let mut columns = match parser.peek_token().token {
         Token::LParen if !is_query(&parser.peek_nth_token(1).token) => Some(columns(parser)?),
         _ => None,
     };
     if replaces {
-        clauses.replaces = true;
         clauses.foreign = Some(("INSERT OR REPLACE", "write INSERT OR UPDATE"));
     }
     let source = if parser.parse_keyword(Keyword::VALUES) {
@@ -94,8 +91,19 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
     } else {
         return Err(expected(parser, "VALUES or SELECT"));
     };
-    clauses.conflict = conflict::clause(parser, kind, &mut clauses)?;
-    let insert = Insert { kind, table, columns, source, returning: ending(parser, &mut clauses)? };
+    let conflict = conflict::clause(parser, kind, &mut clauses)?.map(Box::new);
+    let insert = Insert {
+        kind,
+        table,
+        alias,
+        columns,
+        source,
+        replaces,
+        overrides_identity: false,
+        ignores_identity: false,
+        conflict,
+        returning: ending(parser, &mut clauses)?,
+    };
     Ok(Ast::Dml(Dml::Insert(insert), Box::new(clauses)))
 }
 
@@ -259,7 +267,8 @@ pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Ast> {
     let mut clauses = Clauses::default();
     other_tables::parse(parser, Keyword::USING, &mut clauses)?;
     let filter = filter(parser, "DELETE")?;
-    let delete = Delete { table, alias, filter, returning: ending(parser, &mut clauses)? };
+    let returning = ending(parser, &mut clauses)?;
+    let delete = Delete { is_truncate: false, table, alias, filter, returning };
     Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
 }
 
@@ -268,9 +277,9 @@ pub(super) fn truncate(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let _ = parser.parse_keyword(Keyword::TABLE);
     let filter = Expr::value(Value::Boolean(true));
-    let delete = Delete { table: Name::parse(parser)?, alias: None, filter, returning: None };
-    let clauses = Clauses { is_truncate: true, ..Clauses::default() };
-    Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
+    let table = Name::parse(parser)?;
+    let delete = Delete { is_truncate: true, table, alias: None, filter, returning: None };
+    Ok(Ast::Dml(Dml::Delete(delete), Box::default()))
 }
 
 /// Parses `PARTITIONED` and the statement after it.

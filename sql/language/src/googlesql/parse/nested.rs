@@ -1,6 +1,6 @@
 //! Nested statements, which change an array in `SET`: `(DELETE tags t WHERE t = 'old')`.
 //!
-//! The released [`Update`](crate::syntax::dml::Update) has only a value for each column. So all statements on one
+//! An [`Update`](crate::syntax::dml::Update) has only a value for each column. So all statements on one
 //! array are packed into one expression, in which visitors find their parameters and subqueries.
 
 use super::dml;

@@ -40,7 +40,7 @@ pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result
         Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => {
             statement(change, text, catalog)
         }
-        Ast::Dml(_, clauses) if clauses.is_truncate => {
+        Ast::Dml(Dml::Delete(delete), _) if delete.is_truncate => {
             Err(refusal("TRUNCATE", "write DELETE FROM … WHERE true"))
         }
         Ast::Dml(change, clauses) => Examiner::of(catalog).change(change, clauses, text),
@@ -99,7 +99,7 @@ impl<'s> Examiner<'s> {
                     }
                     InsertSource::Query(query) => self.outermost(query)?,
                 }
-                (&insert.table, &clauses.alias, &insert.returning)
+                (&insert.table, &insert.alias, &insert.returning)
             }
             Dml::Update(update) => {
                 self.assignments(&update.set, text)?;
@@ -112,7 +112,7 @@ impl<'s> Examiner<'s> {
             }
         };
         alias.iter().chain([&table.text]).try_for_each(|name| text.check_name(name))?;
-        if let Some(conflict) = &clauses.conflict {
+        if let Some(conflict) = change.conflict() {
             self.assignments(&conflict.set, text)?;
             self.part(&conflict.filter)?;
         }

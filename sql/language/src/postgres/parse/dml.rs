@@ -21,9 +21,7 @@ impl Parser<'_> {
     pub(super) fn statement_with(&mut self, with: Option<With>) -> Result<Ast> {
         let mut clauses = Box::new(Clauses::default());
         let (tag, change) = match () {
-            _ if self.eat("insert into") => {
-                ("INSERT", Dml::Insert(self.insert(with, &mut clauses)?))
-            }
+            _ if self.eat("insert into") => ("INSERT", Dml::Insert(self.insert(with)?)),
             _ if self.eat("update") => ("UPDATE", Dml::Update(self.update(with, &mut clauses)?)),
             _ if self.eat("delete from") => {
                 ("DELETE", Dml::Delete(self.delete(with, &mut clauses)?))
@@ -76,27 +74,27 @@ impl Parser<'_> {
         }
     }
 
-    fn insert(&mut self, with: Option<With>, clauses: &mut Clauses) -> Result<Insert> {
+    fn insert(&mut self, with: Option<With>) -> Result<Insert> {
         let table = self.name()?;
-        clauses.alias = self.clause("as", Self::word)?;
+        let alias = self.clause("as", Self::word)?;
         let has_columns =
             self.is("(") && !super::is_among("select with table values (", self.word_at(1));
         let mut columns = has_columns
             .then(|| self.enclosed(|parser| parser.list(Self::assigned_column)))
             .transpose()?;
-        clauses.overrides_identity = self.eat("overriding system value");
-        clauses.ignores_identity = self.eat("overriding user value");
+        let overrides_identity = self.eat("overriding system value");
+        let ignores_identity = self.eat("overriding user value");
         let source = if self.eat("default values") {
             columns = Some(Vec::new());
             InsertSource::Values(vec![Vec::new()])
         } else {
             self.rows(with.as_ref())?
         };
-        if clauses.ignores_identity && matches!(source, InsertSource::Query(_)) {
+        if ignores_identity && matches!(source, InsertSource::Query(_)) {
             return Err(self.refusal("OVERRIDING USER VALUE with a query"));
         }
-        clauses.conflict = self.clause("on conflict", Self::conflict)?;
-        for OnConflict { set, filter, .. } in clauses.conflict.iter_mut() {
+        let mut conflict = self.clause("on conflict", Self::conflict)?;
+        for OnConflict { set, filter, .. } in conflict.iter_mut() {
             for value in set.iter_mut().map(|(_, value)| value).chain(filter) {
                 self.share_with(with.as_ref(), value);
             }
@@ -104,8 +102,13 @@ impl Parser<'_> {
         Ok(Insert {
             kind: InsertKind::Insert,
             table,
+            alias,
             columns,
             source,
+            replaces: false,
+            overrides_identity,
+            ignores_identity,
+            conflict: conflict.map(Box::new),
             returning: self.returning(with.as_ref())?,
         })
     }
@@ -227,6 +230,7 @@ impl Parser<'_> {
         (clauses.with, clauses.from) =
             (with, self.clause("using", Self::tables)?.unwrap_or_default());
         Ok(Delete {
+            is_truncate: false,
             table,
             alias,
             filter: self.filter()?,

@@ -154,7 +154,7 @@ impl VisitorMut for Sharer<'_> {
 /// A query with the columns that a change returns.
 fn returned(change: &Ast) -> Box<Query> {
     let (name, alias, returning) = match change {
-        Ast::Dml(Dml::Insert(dml), clauses) => (&dml.table, &clauses.alias, &dml.returning),
+        Ast::Dml(Dml::Insert(dml), _) => (&dml.table, &dml.alias, &dml.returning),
         Ast::Dml(Dml::Update(dml), _) => (&dml.table, &dml.alias, &dml.returning),
         Ast::Dml(Dml::Delete(dml), _) => (&dml.table, &dml.alias, &dml.returning),
         _ => return query_of(SetExpr::Select(select_of(Vec::new(), Vec::new()).into())),

@@ -50,7 +50,7 @@ pub fn check(ast: &Ast, facts: &Facts, catalog: &Catalog) -> Result<()> {
             check(change, facts, catalog)
         }
         // Google's adapter makes a `DELETE` of it.
-        Ast::Dml(_, clauses) if clauses.is_truncate => Ok(()),
+        Ast::Dml(Dml::Delete(delete), _) if delete.is_truncate => Ok(()),
         Ast::Dml(change, clauses) => check_change(change, clauses, facts),
         _ => Ok(()),
     }
@@ -64,11 +64,11 @@ pub(super) fn check_part(part: &dyn Node, facts: &Facts) -> Result<()> {
 fn check_change(change: &Dml, clauses: &Clauses, facts: &Facts) -> Result<()> {
     refuse_if(clauses.with.is_some(), "WITH before a change", "write a subquery")?;
     refuse_if(!clauses.from.is_empty(), "UPDATE … FROM or DELETE … USING", "write a subquery")?;
-    let overrides = clauses.overrides_identity || clauses.ignores_identity;
-    refuse_if(overrides, "OVERRIDING", "leave it out")?;
     let (mut parts, mut set): (Vec<&dyn Node>, _) = (Vec::new(), Vec::new());
     let returning = match change {
         Dml::Insert(insert) => {
+            let overrides = insert.overrides_identity || insert.ignores_identity;
+            refuse_if(overrides, "OVERRIDING", "leave it out")?;
             parts.push(match &insert.source {
                 InsertSource::Values(rows) => rows,
                 InsertSource::Query(query) => query,
@@ -85,9 +85,9 @@ fn check_change(change: &Dml, clauses: &Clauses, facts: &Facts) -> Result<()> {
             &delete.returning
         }
     };
-    set.extend(clauses.conflict.iter().flat_map(|clause| &clause.set));
+    set.extend(change.conflict().into_iter().flat_map(|clause| &clause.set));
     parts.extend(set.into_iter().map(|(_, value)| value as &dyn Node));
-    parts.extend(clauses.conflict.iter().map(|clause| &clause.filter as &dyn Node));
+    parts.extend(change.conflict().into_iter().map(|clause| &clause.filter as &dyn Node));
     parts.extend(returning.iter().map(|clause| &clause.items as &dyn Node));
     parts.into_iter().try_for_each(|part| check_part(part, facts))
 }

@@ -100,7 +100,7 @@ pub fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
     | Dml::Update(Update { returning, .. })
     | Dml::Delete(Delete { returning, .. })) = dml;
     returning.iter().try_for_each(|clause| refuse_uses(&with, &clause.items))?;
-    if let Some(conflict) = &clauses.conflict {
+    if let Some(conflict) = dml.conflict() {
         conflict
             .set
             .iter()
