@@ -5,6 +5,7 @@
 
 use crate::history::Violation;
 use crate::node::Action;
+use crate::tally::Fault;
 use crate::world::World;
 use proto::{Key, NodeId};
 use rand::RngExt;
@@ -79,8 +80,8 @@ impl World {
         self.disks.small.retain(|_, (_, until_ns)| *until_ns > now_ns);
         self.disks.busy.retain(|_, until_ns| *until_ns > now_ns);
         self.report_disks();
-        self.strikes.full_disks += u64::from(!self.disks.full.is_empty());
-        self.strikes.busy_disks += u64::from(!self.disks.busy.is_empty());
+        self.faults.count_many(Fault::FullDisks, u64::from(!self.disks.full.is_empty()));
+        self.faults.count_many(Fault::BusyDisk, u64::from(!self.disks.busy.is_empty()));
         self.queue.retain(|_, action| !matches!(action, Action::LookAtDisks));
         if !self.disks.small.is_empty() || !self.disks.busy.is_empty() {
             self.schedule(LOOK_EVERY_NS, Action::LookAtDisks);

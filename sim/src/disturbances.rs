@@ -173,7 +173,7 @@ impl World {
             return true;
         }
         self.disturbances.portions_left = None;
-        self.strikes.between_portions += 1;
+        self.faults.count(Fault::BetweenPortions);
         self.note(|| format!("{node} is struck between portions"));
         let disturbance = self.any_disturbance();
         self.disturb(node, disturbance, None, effects)

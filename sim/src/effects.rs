@@ -17,7 +17,7 @@ use proto::{Error, GroupId, NodeId, Seat};
 use rand::RngExt;
 use spanserver::storage::reads::execute_directly;
 use spanserver::storage::{Durability, Engine, Step, WriteOp};
-use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};
+use spanserver::{Answer, Envelope, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
 use txn::direct::{DirectRead, Sought};
@@ -46,9 +46,8 @@ pub(crate) enum Effect {
 
 /// The effects in a server's output, in the order in which they must be carried out. With
 /// `loads`, versions are loaded in small parts.
-pub(crate) fn in_order(actions: Actions, loads: bool) -> VecDeque<Effect> {
-    let Actions { output, scans, pace, .. } = actions;
-    let Output { apply, persist, send, forget, chunks, read, reply, wake_after: _ } = output;
+pub(crate) fn in_order(output: Output, loads: bool) -> VecDeque<Effect> {
+    let Output { apply, persist, send, pace, forget, chunks, read, scans, reply, .. } = output;
     let mut effects = VecDeque::new();
     if !apply.is_empty() {
         let load_bytes = if loads { 1 } else { u64::MAX };
@@ -263,7 +262,7 @@ impl World {
             }
         };
         if matches!(answer, Err(Error::FailedPrecondition(_))) && self.disks.is_any_small() {
-            self.strikes.refusals += 1;
+            self.refusals_for_space += 1;
         }
         if let (Some(lease_end), Ok(_)) = (lease_end, &answer) {
             self.judge(lease_disjoint::leaves(self.true_ns(), node, lease_end))?;

@@ -281,7 +281,10 @@ impl World {
 
     fn step_clock(&mut self, node: NodeId) {
         self.faults.count(Fault::ClockStep);
-        self.keepers.iter().for_each(|hosted| hosted.fleet().step_wall(node));
+        // A jump of cluster time is a pause (T17), and a calm upgrade must have none.
+        if self.options.upgrade_every_us == 0 || !self.options.is_calm() {
+            self.keepers.iter().for_each(|hosted| hosted.fleet().step_wall(node));
+        }
         let bound = (self.options.epsilon_us * 1_000) as i64;
         let offset_ns = self.faults.rng.random_range(-bound..=bound);
         let drift = Drift::Constant { offset_ns };

@@ -107,7 +107,6 @@ pub mod world;
 
 pub use disks::RESERVE_BYTES;
 pub use mishaps::Mishap;
-pub use mishaps::Strikes;
 pub use phases::Activity;
 pub use phases::Phase;
 pub use probe::After;

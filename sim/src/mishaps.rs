@@ -6,6 +6,7 @@ use crate::driver::Driver;
 use crate::faults::Kind;
 use crate::operator::{Desk, Done, Operator};
 use crate::options::Options;
+use crate::tally::Fault;
 use crate::world::{World, stream};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -53,41 +54,16 @@ pub enum Mishap {
     Placement,
 }
 
-/// Counts the faults that the released [`Fault`](crate::tally::Fault) lacks. One that lasts counts
-/// each 100 ms.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Strikes {
-    pub(crate) full_disks: u64,
-    pub(crate) busy_disks: u64,
-    pub(crate) between_portions: u64,
-    leases: u64,
-    transfers: u64,
-    members: u64,
-    /// How often all servers were stopped.
-    pub outages: u64,
-    /// The requests that were refused while a disk was full.
-    pub refusals: u64,
-}
-
-impl Strikes {
-    /// The faults, with their names in reports.
-    pub fn named(self) -> [(&'static str, u64); 7] {
-        [
-            ("full disks", self.full_disks),
-            ("busy disks", self.busy_disks),
-            ("crashes between portions", self.between_portions),
-            ("changes of leases", self.leases),
-            ("transfers of leaders", self.transfers),
-            ("changes of members", self.members),
-            ("outages", self.outages),
-        ]
-    }
-}
-
 impl World {
     /// The options of a running world. Changes of its delays and faults take effect.
     pub fn options_mut(&mut self) -> &mut Options {
         &mut self.options
+    }
+
+    /// Stops all servers.
+    pub fn black_out(&mut self) {
+        self.faults.count(Fault::Outage);
+        self.nodes().into_iter().for_each(|node| self.kill(node));
     }
 
     /// Whether a server still grants longer votes than the distances need, because of late answers.
@@ -132,7 +108,7 @@ impl World {
             Mishap::ClockLoss => self.inject(Kind::ClockLoss),
             Mishap::Closing => self.inject(Kind::Closing),
             Mishap::Lease => {
-                self.strikes.leases += 1;
+                self.faults.count(Fault::Lease);
                 self.set_lease(node, self.options.lease_ms * rng.random_range(1..=3));
             }
             Mishap::FullDisks => self.shrink_disks(rng),
@@ -147,8 +123,8 @@ impl World {
                 );
             }
             Mishap::Transfer | Mishap::Members | Mishap::LostDisk => {
-                self.strikes.transfers += u64::from(mishap == Mishap::Transfer);
-                self.strikes.members += u64::from(mishap == Mishap::Members);
+                self.faults.count_many(Fault::Transfer, u64::from(mishap == Mishap::Transfer));
+                self.faults.count_many(Fault::Members, u64::from(mishap == Mishap::Members));
                 let mut operator =
                     Operator::new(self, seed, Vec::new(), Desk::default(), done.clone());
                 let groups = self.groups.clone();

@@ -49,11 +49,25 @@ pub enum Fault {
     Lost,
     /// A message arrived twice.
     Duplicated,
+    /// The disks were full for 100 ms.
+    FullDisks,
+    /// A disk delayed writes for 100 ms.
+    BusyDisk,
+    /// A leader was disturbed between two portions of a large commit.
+    BetweenPortions,
+    /// A server learned another length of leases.
+    Lease,
+    /// A group was given another leader.
+    Transfer,
+    /// A group was given other members.
+    Members,
+    /// All servers were stopped.
+    Outage,
 }
 
 impl Fault {
     /// All kinds of faults, with their names in reports.
-    pub const ALL: [(Fault, &'static str); 21] = [
+    pub const ALL: [(Fault, &'static str); 28] = [
         (Fault::Crash, "crashes"),
         (Fault::CrashMidStep, "crashes within a step"),
         (Fault::PowerCut, "power cuts"),
@@ -75,6 +89,13 @@ impl Fault {
         (Fault::ClientDied, "clients dead"),
         (Fault::Lost, "messages lost"),
         (Fault::Duplicated, "messages duplicated"),
+        (Fault::FullDisks, "full disks"),
+        (Fault::BusyDisk, "busy disks"),
+        (Fault::BetweenPortions, "crashes between portions"),
+        (Fault::Lease, "changes of leases"),
+        (Fault::Transfer, "transfers of leaders"),
+        (Fault::Members, "changes of members"),
+        (Fault::Outage, "outages"),
     ];
 }
 

@@ -1,5 +1,4 @@
-//! Scenarios for requests with terms (X14), and the faults that they must expose. They are apart
-//! from [`scenario::Scenario`] and its list, which is frozen.
+//! Scenarios for requests with terms (X14), and the faults that they must expose.
 
 use crate::history::Violation;
 use crate::options::Options;

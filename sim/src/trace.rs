@@ -11,7 +11,7 @@ use std::fmt::Write;
 
 thread_local! {
     /// The transaction to trace, and whether a line of it was printed. It is no argument, because
-    /// the released functions that create worlds cannot get one.
+    /// each kind of scenario creates its worlds in its own way.
     static ONLY: Cell<Option<(TxnId, bool)>> = const { Cell::new(None) };
 }
 

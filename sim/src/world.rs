@@ -93,8 +93,8 @@ pub struct World {
     callers: Vec<Caller>,
     pub(crate) disturbances: Disturbances,
     pub(crate) disks: crate::disks::Disks,
-    /// How often each fault on demand has struck.
-    pub strikes: crate::mishaps::Strikes,
+    /// The requests that were refused while a disk was full.
+    pub refusals_for_space: u64,
     /// The ailments of servers. Nodes exchange probes only in a world that has this.
     pub(crate) sickness: Option<Box<Sickness>>,
     /// `None` unless the world has cluster time.
@@ -232,7 +232,7 @@ impl World {
             callers: Vec::new(),
             disturbances: Disturbances::default(),
             disks: Default::default(),
-            strikes: Default::default(),
+            refusals_for_space: 0,
             sickness: None,
             keepers: None,
             watch: Watch::default(),
@@ -646,7 +646,7 @@ impl World {
                 self.ambush(event);
             }
         }
-        self.schedule_wake(node, now, actions.output.wake_after);
+        self.schedule_wake(node, now, actions.wake_after);
         let work = actions.work;
         let mut effects = in_order(actions, self.loads);
         if self.disturb_between_portions(node, &mut effects)

@@ -19,6 +19,17 @@ const TABLE_SEEDS: u64 = 15;
 /// How many seeds to run for each scenario with terms.
 const TERM_SEEDS: u64 = 15;
 
+/// The faults that only the scenario `everything` must reach.
+const ON_DEMAND: [Fault; 7] = [
+    Fault::FullDisks,
+    Fault::BusyDisk,
+    Fault::BetweenPortions,
+    Fault::Lease,
+    Fault::Transfer,
+    Fault::Members,
+    Fault::Outage,
+];
+
 /// The faults that never occur in a scenario.
 fn never(scenario: Scenario) -> &'static [Fault] {
     use Fault::{Ambush, ClientDied, Gone, Rot, Wipe};
@@ -53,7 +64,9 @@ fn seeds_of(scenario: Scenario) -> u64 {
 fn missing(scenario: Scenario, summary: &Summary, runs: u64) -> Vec<String> {
     let mut wanted =
         vec![("work".to_owned(), summary.committed > runs && summary.snapshots > runs)];
-    let faults = Fault::ALL.into_iter().filter(|(fault, _)| !never(scenario).contains(fault));
+    let is_expected =
+        |fault: &Fault| !never(scenario).contains(fault) && !ON_DEMAND.contains(fault);
+    let faults = Fault::ALL.into_iter().filter(|(fault, _)| is_expected(fault));
     wanted.extend(faults.map(|(fault, name)| (name.to_owned(), summary.faults().of(fault) > 0)));
     let points = match scenario {
         Scenario::CoordinatorCrash => &Point::COORDINATOR[..],

@@ -63,7 +63,7 @@ mod timers;
 pub use envelope::{Envelope, Pace};
 pub use levels::Levels;
 pub use meta::{found, hosted};
-pub use server::{Actions, Input};
+pub use server::Input;
 pub use server::{Answer, Beat, BeatTaken, Message, Output, Persist, Places, Server};
 pub use settings::Settings;
 pub use snapshot::Pins;

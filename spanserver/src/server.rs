@@ -85,21 +85,6 @@ pub enum Input {
     Retire,
 }
 
-/// The actions that [`Server::advance`] requests.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Actions {
-    /// The actions that a step can request too.
-    pub output: Output,
-    /// Scans to execute together with [`Output::read`]. Return each result as an
-    /// [`Input::ReadDone`].
-    pub scans: Vec<(GroupId, Scan)>,
-    /// The pace to send with each message of [`Output::send`].
-    pub pace: Pace,
-    /// The most keys and records that one group has handled in this step (Z16).
-    pub work: usize,
-}
-
 /// A batch for the log. Write the batch atomically, sync it, then send [`Input::Persisted`].
 #[derive(Debug)]
 pub struct Persist {
@@ -119,16 +104,22 @@ pub struct Output {
     pub persist: Option<Persist>,
     /// Messages to send to servers.
     pub send: Vec<(NodeId, Message)>,
+    /// The pace to send with each message.
+    pub pace: Pace,
     /// Snapshots that are no longer needed, for [`Pins::forget`](crate::Pins::forget).
     pub forget: Vec<(GroupId, SnapshotId)>,
     /// Snapshot parts to read with [`Pins::read`](crate::Pins::read).
     pub chunks: Vec<(GroupId, ChunkWanted)>,
     /// Reads to execute. Return each result as an [`Input::ReadDone`].
     pub read: Vec<(GroupId, ReadJob)>,
+    /// Scans to execute together with the reads, and to answer in the same way.
+    pub scans: Vec<(GroupId, Scan)>,
     /// Replies to clients. Send each one with [`Answer::leave`].
     pub reply: Vec<Answer>,
-    /// Call `step` again after this timestamp, even if there are no events.
+    /// Call [`Server::advance`] again after this timestamp, even if there are no events.
     pub wake_after: Timestamp,
+    /// The most keys and records that one group has handled in this step (Z16).
+    pub work: usize,
 }
 
 /// Maps each group to the nodes that host its replicas, as last set by the runtime. May be stale.
@@ -363,7 +354,7 @@ impl Server {
     }
 
     /// Processes a batch of inputs at one instant.
-    pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
+    pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Output {
         let mut out = Output::default();
         let (mut scans, mut work) = (Vec::new(), 0);
         let mut touched = Touched::default();
@@ -475,7 +466,7 @@ impl Server {
             }
         }
         out.wake_after = self.beats.wake_after().min(self.wakes.first());
-        Actions { output: out, scans, pace: self.pace, work }
+        Output { scans, pace: self.pace, work, ..out }
     }
 
     /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when

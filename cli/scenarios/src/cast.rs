@@ -184,10 +184,7 @@ impl<'p> Cast<'p> {
 
     /// Stops all servers for a time.
     pub async fn black_out(&self, time: Duration) -> Result<(), Violation> {
-        self.universe.with_world(|world| {
-            world.strikes.outages += 1;
-            world.nodes().into_iter().for_each(|node| world.kill(node));
-        });
+        self.universe.with_world(|world| world.black_out());
         self.pause(time).await;
         self.universe
             .with_world(|world| world.nodes().into_iter().try_for_each(|node| world.revive(node)))
@@ -242,7 +239,7 @@ impl<'p> Cast<'p> {
     /// Runs a call. If a full disk has refused any request meanwhile, that explains its error: the
     /// front ends have no code of their own for it.
     pub async fn excused<T>(&self, call: impl Future<Output = Result<T, Stop>>) -> Result<T, Stop> {
-        let refusals = || self.universe.with_world(|world| world.strikes.refusals);
+        let refusals = || self.universe.with_world(|world| world.refusals_for_space);
         let before = refusals();
         match call.await {
             Err(Stop::Wrong(text) | Stop::Refused(_, text)) if refusals() > before => {

@@ -41,9 +41,8 @@ impl Pairs {
     /// All possible pairs with their counts, the rarest first.
     pub fn counts(&self) -> Vec<(u64, Pair)> {
         // Only the scenario `placement` loses nodes for good.
-        let usual =
+        let faults =
             Fault::ALL.iter().filter(|(fault, _)| *fault != Fault::Gone).map(|(_, name)| *name);
-        let faults = usual.chain(sim::Strikes::default().named().map(|(name, _)| name));
         let faults = Vec::from_iter(faults.chain(DISTURBING));
         let all = FEATURES.iter().flat_map(|feature| faults.iter().map(|fault| (*feature, *fault)));
         let possible = all.filter(|pair| is_possible(*pair));
@@ -73,8 +72,7 @@ pub struct Meetings {
 /// How often each fault has struck so far.
 pub fn strikes(world: &World) -> Vec<(&'static str, u64)> {
     let faults = world.tally().faults;
-    let usual = Fault::ALL.iter().map(|(fault, name)| (*name, faults.of(*fault)));
-    usual.chain(world.strikes.named()).collect()
+    Fault::ALL.iter().map(|(fault, name)| (*name, faults.of(*fault))).collect()
 }
 
 impl Meetings {

@@ -1,4 +1,4 @@
-//! How a stored plan writes the simulator's types. Some of them are released, and so get no new traits.
+//! How a stored plan writes the simulator's types.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim::options::Lasting;

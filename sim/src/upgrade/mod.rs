@@ -2,8 +2,8 @@
 //! the upgrade, a client tries to use a feature that needs the newer level.
 //!
 //! ```text
-//!   programs   1 1 1 ── 1 2 1 ── 2 2 1 ── 2 2 2 ── every node restarts once more
-//!   feature    refused: a node reads only level 1 │ works, from now on
+//!   programs   8 8 8 ── 8 9 8 ── 9 9 8 ── 9 9 9 ── every node restarts once more
+//!   feature    refused: a node reads only level 8 │ works, from now on
 //! ```
 //! The feature is the `Retain` command, which this scenario assigns to the newer level
 //! ([`spanserver::Levels`]). It is production code that rejects commands that are too new and

@@ -68,7 +68,7 @@ impl Replicas {
             let now = self.now();
             let mut sent: Vec<(NodeId, NodeId, Message)> = Vec::new();
             for (id, node) in &mut self.nodes {
-                let out = node.server.advance(now, std::mem::take(&mut node.inbox)).output;
+                let out = node.server.advance(now, std::mem::take(&mut node.inbox));
                 node.engine.write(&out.apply, Durability::Buffered).unwrap();
                 if let Some(persist) = out.persist {
                     node.engine.write(&persist.ops, Durability::Synced).unwrap();
@@ -104,7 +104,7 @@ impl Replicas {
             operation: body,
         };
         let node = self.nodes.get_mut(&NodeId(node)).unwrap();
-        let out = node.server.advance(now, [Input::Call(RequestId(1), call)]).output;
+        let out = node.server.advance(now, [Input::Call(RequestId(1), call)]);
         out.reply.into_iter().next().map(|answer| answer.leave(now).1)
     }
 

@@ -5,7 +5,7 @@ use super::mailbox::Mailbox;
 use super::node::Shared;
 use super::{GROUPS_MAX, Responder, log_writer, reader, version_writer};
 use crate::plants;
-use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
+use crate::server::{Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::reads::{execute_at_once, execute_directly, execute_scan_at_once};
 use crate::storage::{Durability, Engine, StorageError, WriteOp};
 use crate::{Envelope, Message, Pins, Server, Settings};
@@ -109,7 +109,7 @@ pub(super) struct Shard {
     thread_wakes: Timestamp,
     /// Partly executed outputs that are waiting for a long write, oldest first. The version writer
     /// is currently writing the oldest output's versions.
-    late: VecDeque<Actions>,
+    late: VecDeque<Output>,
     /// Events that arrived while the clock had no bound (T5), in order. Only disk results, read
     /// results and retire requests are kept. Client requests and messages from other nodes are not.
     deferred: Vec<Input>,
@@ -224,7 +224,7 @@ impl Shard {
         // Short reads finish immediately. A result that does not directly answer a client becomes
         // an event for another step. Loop until none is left, or a portion is done (Z1).
         loop {
-            self.wake_after = out.output.wake_after;
+            self.wake_after = out.wake_after;
             work += out.work;
             let done = self.carry_out(out, stepper);
             if done.is_empty() {
@@ -379,8 +379,8 @@ impl Shard {
     /// the disk, or if an earlier output is delayed. Its messages and replies are still sent immediately, because they do not depend on
     /// the tablet. Its log writes also start immediately if they may overtake the versions. All
     /// later reads of the tablet wait, so a client that has received a reply still sees its write.
-    fn carry_out(&mut self, mut actions: Actions, stepper: Stepper) -> Vec<Input> {
-        let Output { apply, chunks, forget, .. } = &actions.output;
+    fn carry_out(&mut self, mut out: Output, stepper: Stepper) -> Vec<Input> {
+        let Output { apply, chunks, forget, .. } = &out;
         let is_next = match stepper {
             Stepper::Thread => self.late.is_empty() && !self.is_long(apply),
             Stepper::Caller => {
@@ -389,22 +389,21 @@ impl Shard {
             }
         };
         if is_next {
-            return self.execute(actions);
+            return self.execute(out);
         }
-        let out = &mut actions.output;
         let send = std::mem::take(&mut out.send);
         let reply = std::mem::take(&mut out.reply);
         // Log batches must be written in sequence order. A batch that removes log entries must also
         // wait until the versions from those entries are written.
-        let in_turn = self.late.iter().all(|late| late.output.persist.is_none());
+        let in_turn = self.late.iter().all(|late| late.persist.is_none());
         let persist =
             out.persist.take_if(|persist| in_turn && persist.ops.iter().all(WriteOp::is_record));
-        let output = Output { persist, send, reply, ..Output::default() };
-        let done = self.execute(Actions { output, scans: Vec::new(), pace: actions.pace, work: 0 });
+        let done =
+            self.execute(Output { persist, send, pace: out.pace, reply, ..Output::default() });
         if self.late.is_empty() {
-            self.write_versions(out);
+            self.write_versions(&mut out);
         }
-        self.late.push_back(actions);
+        self.late.push_back(out);
         done
     }
 
@@ -425,21 +424,21 @@ impl Shard {
     /// to wait.
     fn catch_up(&mut self) -> Vec<Input> {
         let mut done = Vec::new();
-        while let Some(mut actions) = self.late.pop_front() {
-            if self.is_long(&actions.output.apply) {
-                self.write_versions(&mut actions.output);
-                self.late.push_front(actions);
+        while let Some(mut out) = self.late.pop_front() {
+            if self.is_long(&out.apply) {
+                self.write_versions(&mut out);
+                self.late.push_front(out);
                 break;
             }
-            done.extend(self.execute(actions));
+            done.extend(self.execute(out));
         }
         done
     }
 
     /// Executes the parts of an output in the field order of [`Output`]. Returns the events for
     /// another step: the results of short reads.
-    fn execute(&mut self, actions: Actions) -> Vec<Input> {
-        let Actions { output: out, scans, pace, .. } = actions;
+    fn execute(&mut self, out: Output) -> Vec<Input> {
+        let (scans, pace) = (out.scans, out.pace);
         if !out.apply.is_empty()
             && let Err(error) = self.engine.write(&out.apply, Durability::Buffered)
         {

@@ -101,11 +101,10 @@ fn a_beat_speaks_for_no_group_whose_vote_was_given_away_in_the_same_step() {
     let now = c.now();
     let server = c.servers.get_mut(&follower).expect("the server runs");
     let events = [(third, prepare), (leader, beat)];
-    let first = server
-        .advance(now, events.map(|(from, message)| Input::Envelope(from, message.into())))
-        .output;
+    let first =
+        server.advance(now, events.map(|(from, message)| Input::Envelope(from, message.into())));
     let batch = first.persist.map(|persist| persist.batch).expect("the promise is written");
-    let second = server.advance(now, [Input::Persisted { batch }]).output;
+    let second = server.advance(now, [Input::Persisted { batch }]);
     let said: Vec<Message> = first.send.into_iter().chain(second.send).map(|(_, m)| m).collect();
     let promised = |m: &Message| {
         let promise = |m: &paxos::Message| matches!(m, paxos::Message::Promise { .. });

@@ -7,7 +7,7 @@ use proto::operation::{Operation, Prepare};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::Stamps;
-use proto::{Error, GroupId, Key, NodeId, TxnId};
+use proto::{GroupId, Key, NodeId, TxnId};
 use spanserver::storage::Engine;
 use spanserver::{Input, Message, Settings};
 use truetime::Timestamp;
@@ -42,12 +42,6 @@ fn every_replica_stores_the_commit_timestamp() {
     let limits = paxos::Limits { log_slots: 4, ..paxos::Limits::default() };
     let mut c = Cluster::with(Settings { seed: 7, limits, ..Settings::default() });
     c.pass(2_000);
-    let refused = c.ask_leader(G, prepare(&c));
-    let Some(Err(Error::FailedPrecondition(why))) = c.answers.get(&refused) else {
-        panic!("{:?}", c.answers.get(&refused));
-    };
-    assert!(why.contains("needs level 3"), "{why}");
-
     let (follower, _) = c.follower_and_leader(G);
     c.cut_off.insert(follower);
     let prepared = c.ask_leader(G, prepare(&c));

@@ -36,7 +36,7 @@ impl Alone {
     }
 
     fn step(&mut self, input: Option<Input>) {
-        let out = self.server.advance(Interval::new(self.now, self.now), input).output;
+        let out = self.server.advance(Interval::new(self.now, self.now), input);
         self.engine.write(&out.apply, Durability::Buffered).unwrap();
         if let Some(persist) = out.persist {
             self.engine.write(&persist.ops, Durability::Synced).unwrap();

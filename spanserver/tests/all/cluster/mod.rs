@@ -140,8 +140,8 @@ impl Cluster {
         let now = self.now();
         let Some(server) = self.servers.get_mut(&node) else { return };
         self.steps += 1;
-        let Output { apply, persist, send, reply, read, forget, chunks, wake_after } =
-            server.advance(now, events).output;
+        let Output { apply, persist, send, reply, read, forget, chunks, wake_after, .. } =
+            server.advance(now, events);
         let engine = &self.engines[&node];
         engine.write(&apply, Durability::Buffered).expect("memory writes");
         self.wakes.insert(node, wake_after);
