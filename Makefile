@@ -55,9 +55,9 @@ ci: ## what a change must pass: `test` and the linters
 	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features test
 
 # With RESUME=1, the steps that have passed since the last start are left out.
-full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
+full: ## `ci`, the slow tests, an upgrade, DataFusion, installs, the book, the site, the package, images, outside suites and searches
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
-	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches upgrade suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
 
 tidy:
 	@$(CARGO) test -p tidy --test tidy -- --quiet
@@ -88,6 +88,10 @@ controls: ## only the planted faults, which checkers must catch
 features:
 	@scripts/check-features.sh
 
+# PREVIOUS names a binary of the previous release. Otherwise that release is built from git.
+upgrade: build ## replace three servers of the previous release under load, and roll one back
+	@scripts/upgrade.sh "$(PROGRAM)"
+
 searches: build ## the random checkers, with new seeds
 	@scripts/searches.sh "$(PROGRAM)"
 
@@ -110,8 +114,8 @@ postgres-schedules: build ## concurrent sessions and PostgreSQL's isolation spec
 postgres-queries: build ## random statements beside a real PostgreSQL
 	@scripts/postgres-queries.sh "$(PROGRAM)"
 
-alone: ## each released library and the program by itself, because other packages can hide a missing feature
-	@$(ENV) && for package in $(filter-out sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
+alone: ## each main library and the program by itself, because other packages can hide a missing feature
+	@$(ENV) && for package in $(filter-out tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
 		$(ONCE) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 

@@ -15,5 +15,7 @@ if [ ! -d "$(rustc --print target-libdir --target $TARGET)" ]; then
         exit 1
     fi
     export PATH=$folder/bin:$PATH
+    # That is the newest Rust of conda-forge. It lacks nothing that the laboratory uses.
+    set -- "$1" --ignore-rust-version "${@:2}"
 fi
 exec cargo "$1" --locked --profile site --target $TARGET "${@:2}"
