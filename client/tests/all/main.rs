@@ -4,6 +4,7 @@
 
 mod blocking;
 mod clocks;
+mod documented;
 mod examples;
 mod folds;
 mod isolation;
@@ -12,6 +13,7 @@ mod large_schemas;
 mod levels;
 mod locks;
 mod manual;
+mod microseconds;
 mod moves;
 mod restores;
 mod schema;

@@ -4,6 +4,7 @@
 //! rows are the same for all levels, and are in `tests/levels/1`.
 
 use crate::support::{Ended, Process, feed, meridian, repository, run};
+use proto::level::OLDEST;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::Write;
@@ -343,17 +344,49 @@ fn stamped_keys_and_time_zones_of_level_4_are_kept() {
     }
 }
 
-/// A backup records the level that its rows need rather than the program's level, so that older
-/// programs can restore it.
 #[test]
-fn a_backup_of_an_older_universe_has_its_level() {
+fn an_older_folder_and_its_backup_get_the_oldest_level() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let data = unpack(2, "one", folder.path());
     let backup = folder.path().join("new-backup");
     let mut take = meridian();
-    run(take.arg("backup").arg("--data").arg(&data).arg("--to").arg(&backup)).ok();
+    run(take.args(["backup", "--no-compress", "--data"]).arg(&data).arg("--to").arg(&backup)).ok();
     let about = fs::read_to_string(backup.join("backup.json")).expect("it describes the backup");
-    assert!(about.contains("\"level\": 2\n"), "{about}");
+    assert!(
+        about.contains("\"format\": 3,") && about.contains(&format!("\"level\": {OLDEST}\n")),
+        "{about}"
+    );
+    let settings = fs::read_to_string(data.join("universe.toml")).expect("it is there");
+    assert!(settings.contains(&format!("level = {OLDEST}\n")), "{settings}");
+}
+
+#[test]
+fn texts_of_level_8_keep_their_meaning_in_a_folder_and_in_a_backup() {
+    let folders = [(); 2].map(|()| tempfile::tempdir().expect("a temporary folder"));
+    let backup = unpack(8, "backup", folders[0].path());
+    let restored = folders[0].path().join("restored");
+    run(meridian().args(["restore", "--data"]).arg(&restored).arg("--from").arg(backup)).ok();
+    for data in [unpack(8, "texts", folders[1].path()), restored] {
+        let dump = |name| {
+            run(meridian().args(["dump", "--schema-only", "--database", name, "--data"]).arg(&data))
+                .ok()
+        };
+        let dumps = dump("main") + &dump("shop");
+        let expected = fs::read_to_string(level(8, "texts.dump")).expect("it is there");
+        assert_eq!(
+            Vec::from_iter(dumps.lines().filter(|line| !line.starts_with("--"))),
+            Vec::from_iter(expected.lines())
+        );
+        let shifts = "INSERT INTO shifts (id, written, began) VALUES (2, '2026-3-2', '2026-03-02T08:00:00Z');
+            SELECT day, ends FROM shifts ORDER BY id;";
+        let expected = [
+            r#"{"day":"2026-03-01","ends":"2026-03-01T17:00:00.000000007Z"}"#,
+            r#"{"day":"2026-03-02","ends":"2026-03-02T17:00:00.000000Z"}"#,
+        ];
+        assert_eq!(Vec::from_iter(json(&data, shifts).ok().lines()), expected);
+        let visits = "USE shop; INSERT INTO visits (id, last) VALUES (2, 'King'); SELECT name FROM early ORDER BY id;";
+        assert!(json(&data, visits).ok().ends_with("{\"name\":\"Ada\"}\n{\"name\":\"King\"}\n"));
+    }
 }
 
 /// Starts three server processes on a cluster's folders. Returns the process that runs them, and

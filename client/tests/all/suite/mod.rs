@@ -87,7 +87,6 @@ suite! {
     nanos::every_typed_call_reads_nanoseconds,
     nanos::values_and_documents_keep_nanoseconds,
     nanos::a_date_time_is_an_exact_key,
-    nanos::a_column_with_microseconds_cuts_a_date_time,
     rows::rows_become_types_of_the_program,
     rows::arrays_of_structs_are_rows,
     rows::tuples_are_keys,

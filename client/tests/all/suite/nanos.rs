@@ -105,20 +105,3 @@ pub async fn a_date_time_is_an_exact_key(db: Arc<Database>) {
     db.insert("events", [next]).await.unwrap();
     assert_eq!(db.query_all::<i64>(numbers).await.unwrap(), [2, 3]);
 }
-
-pub async fn a_column_with_microseconds_cuts_a_date_time(main: Arc<Database>) {
-    let db = main.databases().create_postgres("micros").await.unwrap();
-    db.exec("CREATE TABLE events (at timestamptz PRIMARY KEY, n bigint)").await.unwrap();
-    let at = DateTime::from_timestamp_nanos;
-    db.insert("events", [Event { at: at(1_999), n: 1 }]).await.unwrap();
-    let insert = "INSERT INTO events VALUES ($1, 2)";
-    db.exec((insert, params! { "p1" => at(5_999) })).await.unwrap();
-    for (written, stored, n) in [(1_999, 1_000, 1), (5_999, 5_000, 2)] {
-        let expected = Some(Event { at: at(stored), n });
-        assert_eq!(db.get("events", at(written)).await.unwrap(), expected);
-        let select = ("SELECT * FROM events WHERE at = $1", params! { "p1" => at(written) });
-        assert_eq!(db.query_optional(select).await.unwrap(), expected);
-        db.delete("events", [at(written)]).await.unwrap();
-    }
-    assert_eq!(db.query_scalar::<i64>("SELECT count(*) FROM events").await.unwrap(), 0);
-}
