@@ -1,5 +1,5 @@
-//! Installs and packs Meridian, and builds projects that depend on it. Cargo compiles the crates again
-//! for these, with the static RocksDB of a package. So only `make installs` runs these tests.
+//! Installs and packs Meridian, and builds projects that depend on it. Cargo gets only what the README
+//! asks for, so it compiles all crates again, and RocksDB too. Only `make installs` runs these tests.
 
 mod support;
 
@@ -28,38 +28,54 @@ fn clone() -> &'static str {
     })
 }
 
-/// A cargo command with its own profile, because it uses another RocksDB than the tests may.
-fn cargo(command: &[&str]) -> Command {
-    static ROCKSDB: OnceLock<String> = OnceLock::new();
-    let script = repository().join("scripts/build-rocksdb.sh");
-    let compile = || run(Command::new(script).env("ROCKSDB_LEVEL", "release")).ok();
+/// A cargo command with its own profile, and without the variables of `scripts/env.sh`.
+fn plain_cargo(command: &[&str]) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Remove the variables that `cargo test` sets for this package. Otherwise other crates' build
     // scripts would see a changed environment and rerun, both in this build and in the next.
     for (name, _) in env::vars_os() {
         let name = name.to_string_lossy();
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+        let starts = ["CARGO_PKG_", "CARGO_MANIFEST_", "ROCKSDB_", "LIBCLANG_", "BINDGEN_"];
+        if starts.iter().any(|start| name.starts_with(start)) {
             cargo.env_remove(&*name);
         }
     }
     cargo.current_dir(repository()).args(command).args(["--quiet", "--locked"]);
-    cargo.env("ROCKSDB_LIB_DIR", ROCKSDB.get_or_init(compile).trim()).env("ROCKSDB_STATIC", "1");
     cargo
         .args(["--profile", "once", "--target-dir"])
         .arg(folder_of_builds().parent().expect("the target folder"));
     cargo
 }
 
+/// Like [`plain_cargo`], but waits for [`packable`]. Each change between their two kinds of RocksDB
+/// compiles that library again.
+fn cargo(command: &[&str]) -> Command {
+    packable();
+    plain_cargo(command)
+}
+
+/// The program with the static libraries of a package.
+fn packable() -> &'static Path {
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    PROGRAM.get_or_init(|| {
+        let script = repository().join("scripts/build-rocksdb.sh");
+        let libraries = run(Command::new(script).env("ROCKSDB_LEVEL", "release")).ok();
+        let mut cargo = plain_cargo(&["install"]);
+        cargo.env("ROCKSDB_LIB_DIR", libraries.trim()).env("ROCKSDB_STATIC", "1");
+        install(cargo, "packable", &["--path", "cli"])
+    })
+}
+
 /// Installs the program into a folder with this name, and returns its path.
-fn install(name: &str, source: &[&str]) -> PathBuf {
+fn install(mut cargo: Command, name: &str, source: &[&str]) -> PathBuf {
     let root = folder_of_builds().with_file_name("installs").join(name);
-    run(cargo(&["install", "--force"]).args(source).arg("--root").arg(&root)).ok();
+    run(cargo.arg("--force").args(source).arg("--root").arg(&root)).ok();
     root.join("bin/meridian")
 }
 
 fn installed_from_git() -> &'static Path {
     static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    PROGRAM.get_or_init(|| install("git", &["--git", clone(), "cli"]))
+    PROGRAM.get_or_init(|| install(cargo(&["install"]), "git", &["--git", clone(), "cli"]))
 }
 
 fn sql(program: &Path, folder: &Path, script: &str) -> String {
@@ -70,7 +86,8 @@ fn sql(program: &Path, folder: &Path, script: &str) -> String {
 
 #[test]
 fn cargo_installs_a_binary_that_works_in_an_empty_folder() {
-    for program in [installed_from_git(), &install("path", &["--path", "cli"])] {
+    for program in [installed_from_git(), &install(cargo(&["install"]), "path", &["--path", "cli"])]
+    {
         let folder = tempfile::tempdir().expect("a temporary folder");
         assert_eq!(sql(program, folder.path(), MAIN_JOB), "id\n7\n");
     }
@@ -97,7 +114,7 @@ fn the_installed_binary_and_that_of_the_tests_share_a_folder() {
 fn a_packed_binary_works_in_an_empty_folder() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut package = Command::new(repository().join("scripts/package.sh"));
-    package.arg(installed_from_git()).arg(folder.path()).env("PACKAGE_LEVEL", "1");
+    package.arg(packable()).arg(folder.path()).env("PACKAGE_LEVEL", "1");
     let made = run(&mut package).ok();
     let tarball = made.lines().find(|line| line.ends_with(".tar.gz")).expect("a tarball");
     let empty = folder.path().join("empty");

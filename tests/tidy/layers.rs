@@ -109,14 +109,10 @@ fn check_manifest(layers: &Layers<'_>, manifest: &toml::Table) -> Result<Vec<Str
     let name = package_name(manifest)?;
     let allowed =
         layers.get(name).with_context(|| format!("{name} has no row in ARCHITECTURE.md"))?;
-    let workspace: toml::Table = read("Cargo.toml")?.parse()?;
     let mut findings = Vec::new();
     for section in ["dependencies", "build-dependencies", "dev-dependencies"] {
         let in_tests = section == "dev-dependencies";
-        for (key, entry) in dependencies(manifest, section) {
-            let inherited = workspace["workspace"]["dependencies"].get(key);
-            let entry = inherited.filter(|_| entry.get("workspace").is_some()).unwrap_or(entry);
-            let dependency = entry.get("package").and_then(toml::Value::as_str).unwrap_or(key);
+        for dependency in dependencies(manifest, section) {
             let is_allowed = allowed.always.contains(&dependency)
                 || in_tests && (dependency == name || allowed.in_tests.contains(&dependency));
             if layers.contains_key(dependency) && !is_allowed {
@@ -130,20 +126,17 @@ fn check_manifest(layers: &Layers<'_>, manifest: &toml::Table) -> Result<Vec<Str
     Ok(findings)
 }
 
-fn package_name(manifest: &toml::Table) -> Result<&str> {
+pub fn package_name(manifest: &toml::Table) -> Result<&str> {
     let name = manifest.get("package").and_then(|package| package.get("name")?.as_str());
     name.context("a manifest has no package name")
 }
 
 /// The dependencies in one section of a manifest, including those for single platforms.
-fn dependencies<'m>(
-    manifest: &'m toml::Table,
-    section: &str,
-) -> Vec<(&'m String, &'m toml::Value)> {
+pub fn dependencies<'m>(manifest: &'m toml::Table, section: &str) -> Vec<&'m str> {
     let platforms = manifest.get("target").and_then(toml::Value::as_table);
     let of_platforms = platforms.into_iter().flatten().map(|(_, platform)| platform.get(section));
     let tables = of_platforms.chain([manifest.get(section)]).filter_map(|table| table?.as_table());
-    tables.flatten().collect()
+    tables.flatten().map(|(name, _)| name.as_str()).collect()
 }
 
 #[test]
@@ -162,7 +155,6 @@ fn manifest_rule_fires() -> Result<()> {
     assert_eq!(count("sql", "[target.'cfg(unix)'.dependencies]\npaxos.workspace = true")?, 1);
     assert_eq!(count("sql", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?, 0);
     assert_eq!(count("sql", "[dependencies]\nshell.workspace = true")?, 1);
-    assert_eq!(count("sql", "[dependencies]\nshell.package = 'shell'")?, 1);
     assert_eq!(count("sql", "[dev-dependencies]\nshell.workspace = true")?, 0);
     assert_eq!(count("shell", "[dependencies]\npaxos.workspace = true")?, 0);
     assert!(count("unheard", "").is_err(), "a new crate needs a row");

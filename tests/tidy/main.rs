@@ -3,6 +3,9 @@
 //! | rule | reason |
 //! |---|---|
 //! | [`layers::crates_name_only_those_below_them`] | the architecture is a table of dependencies |
+//! | [`tree::the_root_has_the_folders_of_the_workspace`] | a newcomer can see all parts at a glance |
+//! | [`tree::each_crate_has_one_name_and_uses_no_later_folder`] | a path in the code leads to a folder |
+//! | [`tree::only_whole_blocks_are_hidden`] | an item is either documented or private |
 //! | [`cores_are_pure`] | a core that reads a clock or iterates a hash map cannot be simulated |
 //! | [`cores_switch_on_their_lints`] | Clippy then checks the purity of cores with resolved types |
 //! | [`one_folder_names_datafusion`] | DataFusion's types must not spread through the `sql` crate |
@@ -35,6 +38,7 @@ mod parser;
 mod printing;
 mod rules;
 mod targets;
+mod tree;
 mod walks;
 mod wording;
 mod writer;
@@ -51,7 +55,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("proto", &[]),
     ("paxos", &[]),
     ("txn", &[]),
-    ("placement", &[]),
+    ("spanserver/placement", &[]),
     ("sql/tables", &[]),
     ("sql/scalar", &[]),
     ("sql/engine", &[]),
@@ -344,7 +348,7 @@ fn read(path: &str) -> Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("reading {path}"))
 }
 
-/// The folders of the workspace's crates. A package's name may differ from its folder.
+/// The folders of the workspace's crates.
 fn members() -> Result<Vec<String>> {
     let manifest: toml::Table = read("Cargo.toml")?.parse()?;
     let members = manifest["workspace"].get("members").and_then(toml::Value::as_array);

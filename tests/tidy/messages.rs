@@ -11,7 +11,6 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 
 /// The files and folders that may read messages, each with the reason.
 const READERS: &[(&str, &str)] = &[
-    ("tables/src/released/error.rs", "the released `Error` has no fields for a table or a column"),
     (
         "sql/language/src/googlesql/parse/mod.rs",
         "translates the errors of sqlparser, which are text",

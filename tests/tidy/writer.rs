@@ -9,18 +9,13 @@ use super::{code_of, is_test_module, read, report, sources, without_tests};
 
 /// The folders whose code can access table rows.
 const FOLDERS: &[&str] = &[
-    "sql/tables/src",
     "sql",
     "client/src",
+    "cli",
+    "node/src",
     "node/backup/src",
     "node/gateway/src",
-    "cli",
-    "sql/access",
-    "node/console",
-    "node",
-    "node/status",
     "sim/lab/src/run",
-    "cli/scenarios",
     "sim/src/schema",
 ];
 
