@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: "The root group survives fewer failures than a placement"
           description: >-
-            Run `meridian admin status`. Add servers, or raise the universe's level.
+            Run `meridian admin status`. Add servers.
 
       - alert: MeridianFarFromUtc
         expr: meridian_condition{kind="utc"} == 1

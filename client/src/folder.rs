@@ -234,13 +234,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let folder = Folder::lock(dir.path()).unwrap();
         assert!(matches!(Folder::lock(dir.path()), Err(OpenError::InUse { .. })));
-        assert_eq!(folder.description(1).unwrap(), None);
+        assert_eq!(folder.description(proto::level::OLDEST).unwrap(), None);
         let description = Description::new(7, 1, 4, 3_600);
         fs::create_dir(folder.node(1)).unwrap();
         folder.describe(&description).unwrap();
-        assert_eq!(folder.description(1).unwrap(), Some(description));
+        assert_eq!(folder.description(proto::level::OLDEST).unwrap(), Some(description));
         fs::remove_dir(folder.node(1)).unwrap();
-        assert!(matches!(folder.description(1), Err(OpenError::Damaged { .. })));
+        assert!(matches!(folder.description(proto::level::OLDEST), Err(OpenError::Damaged { .. })));
         drop(folder);
 
         let other = tempfile::tempdir().unwrap();

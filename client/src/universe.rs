@@ -73,20 +73,20 @@ impl Builder {
     /// clock, ε 50 µs). Each node opens its own instance of the clock, and the clients share
     /// another one.
     pub fn clock(mut self, spec: ClockSpec) -> Builder {
-        self.clocks.all = spec.into();
+        self.clocks.all = spec;
         self
     }
 
     /// Sets the clock of one node.
     pub fn node_clock(mut self, node: NodeId, spec: ClockSpec) -> Builder {
-        self.clocks.nodes.insert(node.0, spec.into());
+        self.clocks.nodes.insert(node.0, spec);
         self
     }
 
     /// Sets the clock used by the clients, and by every other part of the process that is not a
     /// node.
     pub fn client_clock(mut self, spec: ClockSpec) -> Builder {
-        self.clocks.client = Some(spec.into());
+        self.clocks.client = Some(spec);
         self
     }
 

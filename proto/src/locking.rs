@@ -1,7 +1,4 @@
 //! The terms with which sessions of the PostgreSQL port lock as PostgreSQL does (G45, G47, G48, G49, K14, K15).
-//!
-//! They change no stored data, so only the leader needs their level. An older leader gets the
-//! request without them, and keeps each lock until the attempt ends.
 
 use crate::claim::{Claim, Columns};
 use crate::{Key, TxnId};

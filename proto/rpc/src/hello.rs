@@ -125,7 +125,7 @@ mod tests {
             cluster: "c1".into(),
             node: NodeId(node),
             instance: format!("i{node}"),
-            versions: Versions { min: 2, max: 4 },
+            versions: Versions { min: 8, max: 10 },
             address: format!("127.0.0.1:{node}"),
             host: "h".into(),
             clock: "local".into(),
@@ -148,13 +148,15 @@ mod tests {
     #[test]
     fn other_nodes_are_refused_with_a_reason() {
         let me = hello(2);
-        assert_eq!(me.meet(&hello(1)), Ok(4));
+        assert_eq!(me.meet(&hello(1)), Ok(10));
         let refused = |other: Hello| me.meet(&other).expect_err("refused");
         assert!(refused(Hello { cluster: "c2".into(), ..hello(1) }).contains("cluster c2"));
         assert!(refused(hello(2)).contains("both are n2"));
         assert!(refused(hello(0)).contains("node number 0"));
-        let newer = Hello { versions: Versions { min: 5, max: 6 }, ..hello(1) };
-        assert!(refused(newer).contains("n2 supports 2 to 4, n1 supports 5 to 6"));
+        let newer = Hello { versions: Versions { min: 11, max: 12 }, ..hello(1) };
+        assert!(refused(newer).contains("n2 supports 8 to 10, n1 supports 11 to 12"));
+        let older = Hello { versions: Versions { min: 1, max: 7 }, ..hello(1) };
+        assert_eq!(refused(older), "n1 is older than Meridian 0.1.6: upgrade it");
     }
 
     #[test]

@@ -444,8 +444,7 @@ impl ReplyEncoder {
                 SealError::TooNew(why) => format!("the answer cannot be sent: {why}"),
             };
             let refusal = Err::<T, Error>(Error::FailedPrecondition(reason));
-            seal(&refusal, self.level, self.ours)
-                .expect("a refusal is small, and everyone reads it")
+            seal(&refusal, self.level, self.ours).expect("a refusal is small, and has no new forms")
         })
     }
 }

@@ -4,8 +4,8 @@
 
 use crate::fake_groups::{Clock, Groups, groups, result_text, run_script};
 use futures::future::{BoxFuture, pending};
-use proto::operation::{Call, Operation, Selection};
-use proto::request::{ReadSet, Reply, ReplyBody};
+use proto::operation::{Call, Operation};
+use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId};
 use sql::catalog::{Catalog, Statements};
 use sql::{Database, Session};
@@ -48,10 +48,7 @@ impl Network for FakeNetwork {
             if process.commits_left.load(Ordering::SeqCst) == 0 {
                 return pending().await;
             }
-            let is_scan = matches!(
-                call.operation,
-                Operation::Snapshot { what: Selection::Plain(ReadSet::Range { .. }), .. }
-            );
+            let is_scan = matches!(&call.operation, Operation::Snapshot { what, .. } if crate::fake_groups::is_scan(what));
             process.has_scanned.fetch_or(is_scan && call.group != GroupId::ROOT, Ordering::SeqCst);
             let reply = groups.answer(call).await;
             let is_commit = matches!(reply, Ok(Reply { body: ReplyBody::Committed(_), .. }));

@@ -339,13 +339,11 @@ fn one_database_is_restored_from_backups_of_a_universe() {
     restore(&["--database", "shoe"]).fails(&["no database `shoe`; it has: Shop, bank, main"]);
     assert_eq!(restore(&["--as", "copy"]).code, Some(2));
 
-    // A backup of `main` contains no other database, so it needs only the level that `main` needs.
+    // A backup of `main` contains no other database.
     let main = universe.beside("main");
     let told =
         back_up(universe.command("backup").args(["--database=main", "--no-compress"]), &main).ok();
     assert!(told.contains("database main, 2 rows"), "{told}");
-    let manifest = fs::read_to_string(main.join("backup.json")).expect("it is there");
-    assert!(manifest.contains("\"format\": 1,"), "{manifest}");
 }
 
 #[test]

@@ -45,5 +45,5 @@ fn a_server_ends() {
 
 #[test]
 fn an_emulator_ends() {
-    ends_after_its_first_line("emulator --listen 127.0.0.1:0");
+    ends_after_its_first_line("emulator --host-port 127.0.0.1:0 --rest-port 0");
 }

@@ -9,10 +9,8 @@ use std::thread::sleep;
 
 /// With these flags, servers log the messages in [`FAST_PATHS`].
 const LOG_FAST_PATHS: &[&str] = &["--log-level", "info,rpc::calls=debug,spanserver=debug"];
-/// The messages that a server logs when it starts using frames for requests, frames for a link, and
-/// a kept cursor.
-const FAST_PATHS: [&str; 3] =
-    ["requests arrive as frames", "frames=true", "point reads reuse a cursor"];
+/// The messages that a server logs when it starts using frames for requests, and a kept cursor.
+const FAST_PATHS: [&str; 2] = ["requests arrive as frames", "point reads reuse a cursor"];
 
 #[test]
 fn the_leader_is_killed() {

@@ -103,18 +103,15 @@ async fn two_servers_lose_no_update_and_one_can_restart() {
 }
 
 #[tokio::test]
-async fn a_level_that_cannot_rise_names_the_dead_server() {
+async fn a_migration_commits_while_a_server_is_dead() {
     let port = free_port();
     let mut servers = Servers::founded(&[&format!("--pg-listen=127.0.0.1:{port}")]);
     let client = connect(port).await;
     client.batch_execute("CREATE TABLE t (id int PRIMARY KEY)").await.expect("a table");
     servers.kill_last();
     let migration = client.batch_execute("DROP TABLE t; CREATE TABLE t (n int PRIMARY KEY)").await;
-    let error = migration.expect_err("it needs level 7");
-    let error = error.as_db_error().expect("the server answers");
-    let cause = "the universe cannot use this feature yet: n3 does not answer: deadline exceeded";
-    assert!(error.message().starts_with(cause), "{error}");
-    assert!(error.hint().is_some_and(|hint| hint.starts_with("nothing was changed")), "{error}");
+    migration.expect("it needs only a majority");
+    assert_eq!(client.execute("INSERT INTO t (n) VALUES (1)", &[]).await.expect("a row"), 1);
 }
 
 #[tokio::test]

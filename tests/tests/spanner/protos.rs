@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 /// Describes the message `shop.Item` and its nested enum `Size`.
 const SHOP: &str = "CikKCnNob3AucHJvdG8SBHNob3AiFQoESXRlbSINCgRTaXplEgUKAVMQAA==";
-/// Describes the message `Command`.
+/// Describes the message `Tag`.
 const TAG: &str = "ChIKCXRhZy5wcm90byIFCgNUYWc=";
 const DATABASE: &str = "projects/p/instances/i/databases/stock";
 
@@ -64,7 +64,7 @@ fn protocol_buffer_types_keep_their_names() {
 
     // The server checks the statements before the call returns, so the call would fail without
     // their proto descriptors.
-    let statement = "ALTER PROTO BUNDLE INSERT (Command) -- a comment";
+    let statement = "ALTER PROTO BUNDLE INSERT (Tag) -- a comment";
     let update = json!({"statements": [statement], "protoDescriptors": TAG});
     let operation = call(&server, "PATCH", &ddl, update);
     assert_eq!(operation["metadata"]["statements"][0], statement);

@@ -157,7 +157,6 @@ impl ReadWrite {
         Ok(())
     }
 
-    /// An older leader gets no release, and keeps the locks.
     pub(super) fn send_release<'a>(
         &'a self,
         groups: Vec<GroupId>,

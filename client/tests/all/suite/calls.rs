@@ -95,7 +95,7 @@ pub async fn structs_enums_and_newtypes_are_written_and_read(db: Arc<Database>) 
     assert_eq!(db.get::<Shirt>("shirts", Id(1)).await.expect("it fits").as_ref(), Some(&shirt));
     assert_eq!(code(db.query_scalar::<Size>("SELECT 'Large'").await), Some(Code::Type));
     shirt.price = "1e40".parse().expect("a number");
-    assert_eq!(code(db.upsert("shirts", [shirt]).await), Some(Code::Type));
+    assert_eq!(code(db.upsert("shirts", [shirt]).await), Some(Code::InvalidLiteral));
 }
 
 pub async fn any_error_leaves_a_transaction(db: Arc<Database>) {

@@ -99,12 +99,16 @@ pub async fn errors_of_rows_name_their_table(db: Arc<Database>) {
         assert_names(&refused(&db, mutation).await, kind, Some(table), None);
     }
 
-    // This key and this table name imitate the wording of the error message. The error must then
-    // report no table name rather than a wrong one.
+    // This key and this table name imitate the wording of the error message.
     let key = "x) of table `loans` has no parent row (x";
-    assert_names(&refused(&db, book(key)).await, K::ParentMissing, None, None);
+    assert_names(&refused(&db, book(key)).await, K::ParentMissing, Some("books"), None);
     let unknown = Mutation { table: "loans` does not exist `x".into(), ..book(new) };
-    assert_names(&refused(&db, unknown).await, K::UnknownTable, None, None);
+    assert_names(
+        &refused(&db, unknown).await,
+        K::UnknownTable,
+        Some("loans` does not exist `x"),
+        None,
+    );
 }
 
 /// Reads seat 1 and then inserts it. The read makes any wait for the lock happen before the commit

@@ -57,6 +57,7 @@ impl Answer {
             lines.push(format!("types {}", line(columns, |column| column.type_name.clone())));
         }
         let mut rows: Vec<String> = rows.iter().map(|row| line(row, cell)).collect();
+        rows.retain(|row| !row.contains(SAMPLE_AGE));
         if format.is_unordered {
             rows.sort();
         }
@@ -67,6 +68,10 @@ impl Answer {
     }
 }
 
+/// A plan has these parts once a background task has sampled its table, so answers leave them out.
+const ESTIMATE: &str = ", estimate=";
+const SAMPLE_AGE: &str = "· sample_age=";
+
 fn line<T>(cells: &[T], text: impl Fn(&T) -> String) -> String {
     cells.iter().map(text).collect::<Vec<String>>().join(" | ")
 }
@@ -74,7 +79,9 @@ fn line<T>(cells: &[T], text: impl Fn(&T) -> String) -> String {
 /// Writes a value so that NULL differs from 'NULL', and 1 from 1.0 and '1'.
 fn cell(value: &Value) -> String {
     match value {
-        Value::String(text) => quoted(text),
+        Value::String(text) => quoted(text.split_once(ESTIMATE).map_or(text, |(step, _)| step)),
+        // The API sends them as text.
+        Value::Interval(_) | Value::Time(_) => quoted(&value.to_string()),
         Value::Float64(number) => format!("{number:?}"),
         Value::Float32(number) => format!("{number:?}"),
         other => other.to_string(),

@@ -131,15 +131,16 @@ fn the_level_is_the_newest_that_a_catalog_names() {
         let key = Key::from([&[0x80, 0, 0, database], &in_root(rest)[..]].concat());
         world.write([(key, value(text))]);
     };
-    assert_eq!(level("main"), 1);
+    assert_eq!(level("main"), 8);
     write(1, "n", r#"{"next_id":1,"name":"shop"}"#);
-    assert_eq!(level("plain"), 2);
+    write(1, "t1", r#"{"needs":{"read":3,"write":3}}"#);
+    assert_eq!(level("earlier"), 8);
     write(7, "n", r#"{"next_id":2,"name":"bank"}"#);
-    write(7, "t1", r#"{"needs":{"read":3,"write":3}}"#);
-    (0..9).for_each(|row| write(7, &format!("x{row}"), r#"{"needs":{"read":9,"write":9}}"#));
-    assert_eq!(level("two"), 3, "a row of a table is not a record");
-    world.write([(in_root("n"), value(r#"{"next_id":2,"needs":{"read":4,"write":4}}"#))]);
-    assert_eq!(level("options"), 4);
+    write(7, "t1", r#"{"needs":{"read":9,"write":9}}"#);
+    (0..9).for_each(|row| write(7, &format!("x{row}"), r#"{"needs":{"read":12,"write":12}}"#));
+    assert_eq!(level("two"), 9, "a row of a table is not a record");
+    world.write([(in_root("n"), value(r#"{"next_id":2,"needs":{"read":10,"write":10}}"#))]);
+    assert_eq!(level("options"), 10);
 }
 
 /// All catalogs are found in a chain of two backups, even if a database begins in the middle of a

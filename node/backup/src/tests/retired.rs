@@ -53,7 +53,7 @@ fn retired_rows_are_not_saved_and_make_room_for_a_restore() {
     dropped.write((0..20).map(|n| (in_table(&format!("{n:04}")), value("old"))));
     dropped.write([(marker(), value(""))]);
     let manifest = back_up(&dropped, &folder.path().join("empty"), &wanted(None)).unwrap();
-    assert_eq!((manifest.rows(), manifest.about.level), (1, 7));
+    assert_eq!((manifest.rows(), manifest.about.level), (1, 8));
     let path = folder.path().join("full");
     back_up(&world(5), &path, &wanted(None)).unwrap();
     restore_into(&dropped, &path).unwrap();

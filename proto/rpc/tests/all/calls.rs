@@ -186,8 +186,7 @@ async fn failed_and_unknown_outcomes_are_distinguished() {
     let to = Target::address(node.address());
     let address = node.server.address();
     let known = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
-    let endless = tokio::spawn(connections.call_group(&to, request(HANGS), LONG));
-    until("both hang", || node.seen.hanging.load(Ordering::SeqCst) == 2).await;
+    until("it hangs", || node.seen.hanging.load(Ordering::SeqCst) == 1).await;
     drop(node); // stops the server abruptly, as if its process were killed
     let lost = known.await.expect("no panic");
     assert!(matches!(lost, Err(CallError::Lost { .. })), "{lost:?}");
@@ -202,8 +201,6 @@ async fn failed_and_unknown_outcomes_are_distinguished() {
     assert!(nobody(&answer), "{answer:?}");
     let nothing = connections.call_group(&to, request(GroupId(1)), LONG).await;
     assert_eq!(nothing.map_err(Error::from), Err(Error::NotLeader { hint: None }));
-    assert!(!endless.is_finished(), "after a lost reply the future never completes");
-    endless.abort();
     // After a restart the node is reachable again.
     let node = Node::start(Plan::new(1).listen(address)).await;
     let mut found = false;

@@ -114,7 +114,7 @@ mod tests {
         let head = Head::decode(row.as_bytes()).expect("it is whole");
         let mut rewritten = head.clone();
         let former = rewritten.former.take().expect("a change is announced");
-        assert_eq!(rewritten, Head { next_id: 4, ..Head::default() });
+        assert_eq!(rewritten, Head { next_id: 4, needs: head.needs, ..Head::default() });
         rewritten.set_former(former);
         assert_eq!(Head::decode(&rewritten.encode()), Ok(head.clone()));
 

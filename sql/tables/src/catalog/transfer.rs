@@ -177,7 +177,6 @@ fn write(key: Key, row: Vec<u8>) -> Write {
 mod tests {
     use super::*;
     use crate::change::tests::table;
-    use proto::codec;
 
     fn rows(next_id: u32, tables: &[(u32, bool, Timestamp)]) -> Vec<Row> {
         let record = |(id, live, at): &(u32, bool, Timestamp)| {
@@ -186,7 +185,7 @@ mod tests {
                 if *live { Record::new(None, *at, table) } else { Record::new(table, *at, None) };
             write(record_key(Prefix::MAIN, *id), record.encode())
         };
-        let head = write(head_key(Prefix::MAIN), codec::encode(&next_id));
+        let head = write(head_key(Prefix::MAIN), Head { next_id, ..Head::default() }.encode());
         [head].into_iter().chain(tables.iter().map(record)).map(row).collect()
     }
 

@@ -9,7 +9,8 @@ use super::time::{Clock, Time};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::locks::Locks;
-use proto::operation::{Call, Commit, Operation, Selection, Writes};
+use proto::operation::{Call, Commit, Intent, Operation, Selection, Stage, Writes};
+use proto::ranges::LastRows;
 use proto::request::{Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,8 @@ pub type History = BTreeMap<Key, Versions>;
 struct State {
     rows: History,
     prepared: BTreeMap<(TxnId, GroupId), Writes>,
+    /// The portions of large transactions.
+    staged: BTreeMap<TxnId, Vec<Writes>>,
     /// With delays: what each transaction has read, and found.
     read: BTreeMap<TxnId, Vec<(GroupId, ReadSet, Found)>>,
     /// The number of commits whose timestamp violated its upper bound.
@@ -238,6 +241,45 @@ impl Groups {
         found
     }
 
+    /// Answers a selection with the plain reads of `read`. It ignores filters and reductions, which
+    /// only allow a group to send less.
+    fn select(
+        what: &Selection,
+        mut read: impl FnMut(ReadSet) -> Result<Found, Error>,
+    ) -> Result<Found, Error> {
+        let wanted = match what {
+            Selection::Plain(what) => return read(what.clone()),
+            Selection::Ranges(wanted) => wanted,
+        };
+        let mut forwards = |range, max_rows| match read(ReadSet::Range { range, max_rows })? {
+            Found::Page(page) => Ok::<_, Error>(page),
+            other => unreachable!("a range yields a page, not {other:?}"),
+        };
+        let mut page = Page::default();
+        for range in wanted.in_order() {
+            let room = wanted.rows - page.rows.len() as u32;
+            let part = if wanted.is_backward {
+                let mut last = LastRows::new(room as usize, usize::MAX);
+                let mut next = Some(range.start.clone());
+                while let Some(start) = next {
+                    let part = forwards(KeyRange { start, end: range.end.clone() }, u32::MAX)?;
+                    last.add(&part.rows);
+                    next = part.resume;
+                }
+                last.into_page()
+            } else {
+                forwards(range.clone(), room)?
+            };
+            page.rows.append(part.rows);
+            let filling = page.rows.last().filter(|_| page.rows.len() >= wanted.rows as usize);
+            page.resume = part.resume.or(filling.map(|last| wanted.past(last.key)));
+            if page.resume.is_some() {
+                break;
+            }
+        }
+        Ok(Found::Page(wanted.finish(page)))
+    }
+
     fn find(&self, state: &State, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
         let newest = |versions: &Versions| {
             let (written, value) = versions.range(..=at).next_back()?;
@@ -332,8 +374,9 @@ impl Groups {
             self.pause().await;
         }
         let mut state = self.state.lock();
-        let prepared = participants.iter().filter_map(|p| state.prepared.remove(&(txn, *p)));
-        let all: Vec<Writes> = prepared.chain([writes]).collect();
+        let mut all = state.staged.remove(&txn).unwrap_or_default();
+        all.extend(participants.iter().filter_map(|p| state.prepared.remove(&(txn, *p))));
+        all.push(writes);
         self.validate(&mut state, txn, &all)?;
         let timestamp = self.time.tick();
         if before.is_some_and(|before| timestamp >= before) {
@@ -381,9 +424,9 @@ impl Groups {
         &self,
         group: GroupId,
         at: ReadAt,
-        what: &ReadSet,
+        what: &Selection,
     ) -> Result<ReplyBody, Error> {
-        let waits = group != GroupId::ROOT && matches!(what, ReadSet::Range { .. });
+        let waits = group != GroupId::ROOT && is_scan(what);
         while waits && self.state.lock().are_scans_held {
             self.pause().await;
         }
@@ -399,25 +442,26 @@ impl Groups {
         }
         // Later writes get later timestamps.
         while self.delays.is_some() && self.time.tick() <= at {}
-        Ok(ReplyBody::Snapshot { at, found: self.read(group, at, what) })
+        let found = Groups::select(what, |what| Ok(self.read(group, at, &what)))?;
+        Ok(ReplyBody::Snapshot { at, found })
     }
 
     /// Answers a call to a group at once.
     pub async fn answer(&self, Call { group, operation, .. }: Call) -> Result<Reply, Error> {
         let body = match operation {
             Operation::Read(read) => {
-                let Selection::Plain(what) = read.what else { unreachable!("a term") };
-                self.check_scan(&what)?;
-                let found = self.read(group, Timestamp::MAX, &what);
-                if self.delays.is_some() {
-                    let mut state = self.state.lock();
-                    state.read.entry(read.txn).or_default().push((group, what, found.clone()));
-                }
+                let found = Groups::select(&read.what, |what| {
+                    self.check_scan(&what)?;
+                    let found = self.read(group, Timestamp::MAX, &what);
+                    if self.delays.is_some() {
+                        let mut state = self.state.lock();
+                        state.read.entry(read.txn).or_default().push((group, what, found.clone()));
+                    }
+                    Ok(found)
+                })?;
                 ReplyBody::Read { found, ahead: Timestamp::MIN }
             }
-            Operation::Snapshot { at, what: Selection::Plain(what) } => {
-                self.snapshot(group, at, &what).await?
-            }
+            Operation::Snapshot { at, what } => self.snapshot(group, at, &what).await?,
             Operation::SafeTime { .. } => {
                 self.state.lock().snapshot_requests.push("safe");
                 ReplyBody::SafeTime(self.safe())
@@ -436,6 +480,14 @@ impl Groups {
             Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Retain(_) => {
                 ReplyBody::Done
             }
+            Operation::Stage(Stage { txn, writes, intent: Intent::Store(_), .. }) => {
+                self.state.lock().staged.entry(txn).or_default().push(writes);
+                ReplyBody::Done
+            }
+            // These groups take no locks.
+            Operation::Stage(Stage { intent: Intent::Lock, .. }) | Operation::Release(..) => {
+                ReplyBody::Done
+            }
             // These groups keep no outcomes. The commit itself reports its own.
             Operation::Resolve { .. } => std::future::pending().await,
             Operation::Locks { .. } if group.0 == 1 => {
@@ -448,6 +500,11 @@ impl Groups {
         };
         Ok(Reply { ballot: Ballot::default(), body })
     }
+}
+
+/// Whether a selection reads ranges.
+pub fn is_scan(what: &Selection) -> bool {
+    matches!(what, Selection::Plain(ReadSet::Range { .. }) | Selection::Ranges(_))
 }
 
 struct FakeNetwork(Arc<Groups>);

@@ -5,7 +5,7 @@
 use super::world::{Answer, EPSILON_US};
 use proto::keys::{Span, Value, Write};
 use proto::operation::{self, Selection};
-use proto::operation::{Call, Operation, Prepare, Read};
+use proto::operation::{Call, Intent, Operation, Prepare, Read, Stage};
 use proto::request::{Found, LockMode, Outcome, ReadAt, ReadSet};
 use proto::request::{Receipt, Reply, ReplyBody};
 use proto::stamp::{self, Stamps};
@@ -338,6 +338,11 @@ impl Groups {
                     0,
                 )
             }
+            Operation::Stage(Stage { txn, holds_locks, writes, intent: Intent::Lock, .. }) => {
+                let spans = Writes::of(writes).spans();
+                let locked = group.lock(now_us, txn, holds_locks.then_some(current), spans);
+                to(locked.and_then(|()| reply_of(group, ReplyBody::Done)), 0)
+            }
             Operation::KeepAlive { txn, .. } => {
                 let kept = group.lock(now_us, txn, Some(current), Vec::new());
                 to(kept.and_then(|()| reply_of(group, ReplyBody::Done)), 0)
@@ -374,9 +379,7 @@ impl Groups {
             }
             Operation::Resolve { txn, .. } => self.resolve(now_us, id, txn, node, answer),
             Operation::Status => to(Ok(self.reply(id, ReplyBody::Done)), 0),
-            _ => {
-                unreachable!("not used by the tests")
-            }
+            other => unreachable!("not used by the tests: {other:?}"),
         }
     }
 
