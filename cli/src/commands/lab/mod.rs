@@ -463,7 +463,7 @@ mod tests {
         report.find("violations", "0", "none", true);
         let printed = |report: &Report| {
             let mut out = Vec::new();
-            print::report(&mut out, &report, &[], Duration::ZERO).unwrap();
+            print::report(&mut out, report, &[], Duration::ZERO).unwrap();
             String::from_utf8(out).unwrap()
         };
         assert!(conclude(&report).is_ok());
