@@ -16,7 +16,7 @@ use tables::Error;
 use tables::catalog::{Column, Path, Table};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
-use tables::read::Way;
+use tables::read::AccessPath;
 use tables::{Row, Type, Value};
 
 /// The Arrow schema of a table.
@@ -68,7 +68,7 @@ fn finish(schema: SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<Reco
 #[derive(Debug)]
 pub struct Projection {
     table: Arc<Table>,
-    way: Way,
+    way: AccessPath,
     schema: SchemaRef,
     /// The columns stored only in the key, as pairs of key index and output index.
     key: Vec<(usize, usize)>,
@@ -92,13 +92,18 @@ struct Packed {
 
 impl Projection {
     /// Selects these columns of the table, in this order. `schema` is their Arrow schema. The rows
-    /// are those of the table, or [entries](Way::Entries) of an index.
-    pub fn new(table: Arc<Table>, way: Way, columns: &[usize], schema: SchemaRef) -> Projection {
+    /// are those of the table, or [entries](AccessPath::Entries) of an index.
+    pub fn new(
+        table: Arc<Table>,
+        way: AccessPath,
+        columns: &[usize],
+        schema: SchemaRef,
+    ) -> Projection {
         let mut key = Vec::new();
         let mut packed = Vec::new();
         let path = match way {
-            Way::Entries(index) => table.indexes()[index].path(),
-            Way::Table | Way::Rows(_) => table.path(),
+            AccessPath::Entries(index) => table.indexes()[index].path(),
+            AccessPath::Table | AccessPath::Rows(_) => table.path(),
         };
         for (output, column) in columns.iter().enumerate() {
             let id = table.columns()[*column].id;
@@ -122,7 +127,7 @@ impl Projection {
     }
 
     /// Returns how the scan reads the rows: from the table, from an index, or through an index.
-    pub fn way(&self) -> Way {
+    pub fn way(&self) -> AccessPath {
         self.way
     }
 
@@ -130,8 +135,8 @@ impl Projection {
     /// index.
     fn path(&self) -> &Path {
         match self.way {
-            Way::Entries(index) => self.table.indexes()[index].path(),
-            Way::Table | Way::Rows(_) => self.table.path(),
+            AccessPath::Entries(index) => self.table.indexes()[index].path(),
+            AccessPath::Table | AccessPath::Rows(_) => self.table.path(),
         }
     }
 

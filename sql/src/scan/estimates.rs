@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use tables::catalog::Table;
-use tables::read::Way;
+use tables::read::AccessPath;
 
 /// The maximum number of tables to keep an estimate for.
 const TABLES_MAX: usize = 4_096;
@@ -81,7 +81,7 @@ impl Estimates {
 /// at least `PAGES_MAX` pages.
 async fn count_small(table: &Arc<Table>, reader: &Reader) -> Result<Option<usize>> {
     let no_columns =
-        Arc::new(Projection::new(table.clone(), Way::Table, &[], Arc::new(Schema::empty())));
+        Arc::new(Projection::new(table.clone(), AccessPath::Table, &[], Arc::new(Schema::empty())));
     let mut rows = 0;
     let mut pages = 0;
     let limit = Some(PAGE_ROWS as usize);

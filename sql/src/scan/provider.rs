@@ -33,7 +33,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tables::catalog::{Access, Rights, Table};
-use tables::read::{KeySet, Way, choose, keys};
+use tables::read::{AccessPath, KeySet, choose, keys};
 use tables::{Error, Type};
 
 /// If a table is estimated to have at least this many rows, a scan splits each group's rows into
@@ -98,7 +98,7 @@ impl TableScan {
 
     /// Whether a scan may read enough rows to be worth splitting into partitions of equal size.
     /// Only scans of a whole table or index qualify, because narrower ranges are usually short.
-    fn is_long(&self, keys: &KeySet, way: Way, rows: Precision<usize>) -> bool {
+    fn is_long(&self, keys: &KeySet, way: AccessPath, rows: Precision<usize>) -> bool {
         *keys == KeySet::Ranges(vec![way.path(&self.table).range()])
             && rows.get_value().is_none_or(|rows| *rows >= LONG_ROWS)
     }
@@ -131,7 +131,7 @@ impl TableProvider for TableScan {
     async fn scan(
         &self,
         _state: &dyn Session,
-        projection: Option<&Vec<usize>>,
+        projection: Option<&[usize]>,
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
@@ -141,7 +141,7 @@ impl TableProvider for TableScan {
         let columns = projection.unwrap_or(&all);
         if let Some(rights) = &self.rights {
             // Filters are `Inexact`, so their columns are in the projection too.
-            rights.check(self.table, Access::Select(columns)).map_err(external)?;
+            rights.check(&self.table, Access::Select(columns)).map_err(external)?;
         }
         let schema = Arc::new(self.schema.project(columns)?);
         let known = constraints(&self.table, filters);
@@ -185,7 +185,7 @@ impl TableProvider for TableScan {
 /// first.
 fn key_order(
     table: &Table,
-    way: Way,
+    way: AccessPath,
     columns: &[usize],
     schema: &SchemaRef,
 ) -> Vec<Vec<PhysicalSortExpr>> {
@@ -239,14 +239,14 @@ impl DisplayAs for TabletScan {
         write!(f, "TabletScan: table={}, ", self.table.name())?;
         let way = self.projection.way();
         if let Some(index) = way.index(&self.table) {
-            let then = if matches!(way, Way::Rows(_)) { " then rows" } else { "" };
+            let then = if matches!(way, AccessPath::Rows(_)) { " then rows" } else { "" };
             write!(f, "index={}{then}, ", index.name())?;
         }
         let columns: Vec<&str> =
             self.projection.schema().fields().iter().map(|field| &field.name()[..]).collect();
         write!(f, "columns=[{}], ", columns.join(", "))?;
         let path = way.path(&self.table);
-        let key = |bytes: &[u8]| engine::key_text(self.table, path, bytes);
+        let key = |bytes: &[u8]| engine::key_text(&self.table, path, bytes);
         let mut groups: BTreeSet<GroupId> = BTreeSet::new();
         for part in &self.parts {
             match part {
@@ -264,7 +264,7 @@ impl DisplayAs for TabletScan {
         let range = |range: &KeyRange| {
             if *range != path.range() {
                 format!("[{}, {})", key(&range.start), key(&range.end))
-            } else if way == Way::Table {
+            } else if way == AccessPath::Table {
                 "whole table".to_owned()
             } else {
                 "whole index".to_owned()

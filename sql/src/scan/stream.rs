@@ -16,14 +16,13 @@ use super::estimates::Count;
 pub use super::parts::Part;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::runtime::SpawnedTask;
-use futures::TryStreamExt;
 use futures::stream::{Stream, try_unfold};
 use proto::page::RowRef;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::Arc;
-use tables::read::Way;
+use tables::read::AccessPath;
 use tables::{Error, ErrorKind, Result};
 
 /// The maximum number of rows in a page, and of keys in one request for individual rows.
@@ -111,7 +110,7 @@ impl Position {
         let found = keys.into_iter().zip(values);
         let mut found: Vec<(Key, Value)> =
             found.filter_map(|(key, value)| Some((key, value?))).collect();
-        if let Way::Rows(index) = self.projection.way() {
+        if let AccessPath::Rows(index) = self.projection.way() {
             let keys = self.keys_of(index, borrowed(&found))?;
             found = self.rows_of(index, keys).await?;
         }
@@ -120,7 +119,7 @@ impl Position {
 
     /// Converts a page of rows, or of index entries, to a batch.
     async fn decode(&self, page: Page) -> Result<RecordBatch, Error> {
-        let Way::Rows(index) = self.projection.way() else {
+        let AccessPath::Rows(index) = self.projection.way() else {
             return self.projection.batch(page.rows.iter().map(|row| (row.key, row.value)));
         };
         let keys = self.keys_of(index, page.rows.iter().map(|row| (row.key, row.value)))?;

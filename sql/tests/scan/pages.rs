@@ -15,7 +15,7 @@ use sql::{Database, ErrorKind, Result};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Table;
-use tables::read::{KeySet, Way};
+use tables::read::{AccessPath, KeySet};
 use txn::client::TimestampBound;
 
 /// Creates a table with 30 rows in one group.
@@ -43,7 +43,7 @@ async fn scan(database: &Database, reader: Reader, limit: Option<usize>) -> Batc
         .placement()
         .group_of(&table.encode_key(&[1.into(), 0.into()]).expect("short"));
     let part = Part::Ranges(group, vec![table.range()]);
-    let projection = Projection::new(table.clone(), Way::Table, &[0, 1], schema_of(&table));
+    let projection = Projection::new(table.clone(), AccessPath::Table, &[0, 1], schema_of(&table));
     batches(reader, Arc::new(projection), part, limit, None).boxed()
 }
 
@@ -101,14 +101,14 @@ async fn an_error_in_a_later_page_ends_the_scan() {
     groups.time.advance(Duration::from_secs(7_200)); // the snapshot becomes too old
     assert_eq!(rows(&mut batches).await, Some(Ok(7)), "this page was read ahead");
     let error = rows(&mut batches).await.expect("one more result").expect_err("too old");
-    assert_eq!(error.kind, ErrorKind::SnapshotTooOld);
+    assert_eq!(error.kind(), ErrorKind::SnapshotTooOld);
     assert_eq!(rows(&mut batches).await, None);
 }
 
 /// Returns the rows of each part as text.
 async fn texts(reader: &Reader, table: &Arc<Table>, parts: Vec<Part>) -> Vec<Vec<String>> {
     let columns: Vec<usize> = (0..table.columns().len()).collect();
-    let projection = Projection::new(table.clone(), Way::Table, &columns, schema_of(table));
+    let projection = Projection::new(table.clone(), AccessPath::Table, &columns, schema_of(table));
     let projection = Arc::new(projection);
     let mut texts = Vec::new();
     for part in parts {
