@@ -8,7 +8,7 @@ use crate::fake_groups::{assert_answers, groups, run_script};
 use proto::codec;
 use samples::Words;
 use sql::catalog::Phase;
-use sql::catalog::v1::Descriptor;
+use sql::catalog::stored::v1::Descriptor;
 use sql::{Database, Error, Prefix};
 use tables::catalog::store;
 use tables::change::{Change, Draft};

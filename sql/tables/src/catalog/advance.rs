@@ -2,9 +2,10 @@
 
 use super::object::Object;
 use super::store::{self, Head, Records, Stored, head_key, record_key, rows_range};
+use super::stored::repair;
 use super::tables::Tables;
 use super::timeline::Timeline;
-use super::{Catalog, Definition, Record, repair};
+use super::{Catalog, Definition, Record};
 use crate::Result;
 use crate::encoding::Prefix;
 use proto::{Key, Value};

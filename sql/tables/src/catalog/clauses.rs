@@ -2,7 +2,7 @@
 
 #![allow(missing_docs, reason = "variants and fields are named after clauses")]
 
-use super::codec::is_default;
+use super::stored::codec::is_default;
 use super::{Catalog, Column, Definition, ForeignKey, Index, Numbering, Object, OnDelete, Table};
 use super::{Dialect, ObjectKind, object::SETTING};
 use crate::value::{BaseType, NAME_BYTES_MAX};

@@ -4,9 +4,9 @@
 //! [`Table`](super::Table) uses positions.
 
 use super::clauses::{Commented, Conduct, Materialized, Shape};
-use super::codec::{is_default, sorted};
 use super::options::Options;
 use super::spelling::Spellings;
+use super::stored::codec::{is_default, sorted};
 use super::stream::Watch;
 use super::vectors::Vectors;
 use crate::catalog::SameName;

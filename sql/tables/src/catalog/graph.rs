@@ -1,7 +1,7 @@
 //! Property graphs. A graph is a view over tables: it has names and formulas, and no rows.
 
-use super::meaning::meant;
 use super::names::quoted_name;
+use super::stored::meaning::meant;
 use serde::{Deserialize, Serialize};
 
 /// A property graph.

@@ -5,14 +5,13 @@
 //! from it and its ancestors. Names are case-insensitive, and print as declared. Ids are never
 //! reused. [`store`] reads and writes the rows of the catalog, [`timeline`] puts the catalogs
 //! before and after an announced change in chronological order, and [`transfer`] copies a catalog
-//! to another universe. [`v1`] defines the row format that the first release reads.
+//! to another universe. [`stored`] converts the rows of every release.
 
 mod advance;
 mod bundle;
 pub(crate) mod changes;
 pub mod claims;
 pub mod clauses;
-pub(crate) mod codec;
 pub(crate) mod counter;
 mod definition;
 pub(crate) mod descriptors;
@@ -23,7 +22,6 @@ pub mod formula;
 pub(crate) mod graph;
 mod index;
 pub(crate) mod indexes;
-pub(crate) mod meaning;
 mod names;
 pub mod object;
 pub(crate) mod options;
@@ -32,12 +30,12 @@ pub(crate) mod postgres;
 mod print;
 pub(crate) mod proven;
 pub mod record;
-pub(crate) mod repair;
 pub(crate) mod role;
 pub(crate) mod rules;
 pub(crate) mod spelling;
 mod statements;
 pub mod store;
+pub mod stored;
 pub(crate) mod stream;
 mod switch;
 mod table;
@@ -46,7 +44,6 @@ mod temporary;
 pub mod timeline;
 pub mod transfer;
 pub(crate) mod uses;
-pub mod v1;
 pub(crate) mod vectors;
 pub(crate) mod work;
 
@@ -65,14 +62,6 @@ pub use graph::Label;
 pub use graph::Property;
 pub use index::TableIndex;
 pub use indexes::options_text;
-pub use meaning::PLAIN_TYPES;
-pub use meaning::has_mark_8;
-pub use meaning::is_unit_of_time;
-pub use meaning::marked;
-pub use meaning::meant;
-pub use meaning::with_mark_8;
-pub use meaning::without_mark_8;
-pub use meaning::zone_of_mark_8;
 pub(crate) use names::SameName;
 pub use names::quoted_name;
 pub use object::{
@@ -97,6 +86,15 @@ pub use spelling::SEQUENCE_START;
 pub use spelling::Spellings;
 pub use spelling::loose;
 pub use statements::{Statements, action};
+pub use stored::meaning::PLAIN_TYPES;
+pub use stored::meaning::has_mark_8;
+pub use stored::meaning::is_unit_of_time;
+pub use stored::meaning::marked;
+pub use stored::meaning::meant;
+pub use stored::meaning::with_mark_8;
+pub use stored::meaning::without_mark_8;
+pub use stored::meaning::zone_of_mark_8;
+pub use stored::v1::{Descriptor, TableState};
 pub use stream::Capture;
 pub use stream::SWITCHES as STREAM_SWITCHES;
 pub use stream::Stream;
@@ -107,7 +105,6 @@ pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub use temporary::{TEMPORARY_IDS, TemporaryTables};
 pub use uses::Uses;
-pub use v1::{Descriptor, TableState};
 pub use vectors::METRICS;
 pub use vectors::Method;
 pub use vectors::Vectors;

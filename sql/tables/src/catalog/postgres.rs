@@ -2,7 +2,7 @@
 
 use super::clauses::{ALL_LETTERS, Commented, Counting, default_name};
 use super::indexes::clause;
-use super::meaning::without_mark_8;
+use super::stored::meaning::without_mark_8;
 use super::stream::Stream;
 use super::{
     Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Options,

@@ -19,7 +19,7 @@ impl Catalog {
         let mut tables: Vec<Definition> =
             self.tables().map(|table| table.definition().clone().proven()).collect();
         // An older program may have added indexes or constraints that use an unfilled column.
-        super::repair::repair_tables(tables.iter_mut().collect());
+        super::stored::repair::repair_tables(tables.iter_mut().collect());
         if has_fault(plants::UNPROVEN_DUMPED) {
             return Ok(self.clone());
         }

@@ -10,10 +10,10 @@
 //! without `after` is kept until the dropped table's rows are deleted.
 //!
 //! A record is stored as JSON. A reader preserves fields that it does not know (E7). A row that does
-//! not begin with `{` has the encoding of [level 1](super::v1).
+//! not begin with `{` has the encoding of [level 1](super::stored::v1).
 
 use super::definition::{Definition, Unknown};
-use super::v1;
+use super::stored::v1;
 use crate::{Error, Result};
 use proto::{codec, level};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@
 //! ```
 
 use super::definition::{Column, Definition, Formula, Phase};
-use super::meaning::has_mark_8;
+use super::stored::meaning::has_mark_8;
 use super::table::place_of;
 use crate::catalog::formula::{Compiled, Formulas, Moment, Text};
 use crate::error::{Error, ErrorKind, Result};

@@ -1,7 +1,7 @@
 //! How the author of a schema has spelled its parts. Dumps, `GetDatabaseDdl` and system tables show
 //! that. A spelling has no other effect, so it needs no level.
 
-use super::meaning::meant_by;
+use super::stored::meaning::meant_by;
 use super::{Definition, Dialect, Formula, Object};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ impl Definition {
         let written = self.spellings.get(&formula.text).unwrap_or(&formula.text);
         match self.dialect() {
             Dialect::GoogleSql => meant_by(written, &formula.text),
-            Dialect::Postgres => super::meaning::without_mark_8(written).into(),
+            Dialect::Postgres => super::stored::meaning::without_mark_8(written).into(),
         }
     }
 

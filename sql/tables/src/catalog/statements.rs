@@ -3,13 +3,13 @@
 use super::clauses::Action;
 use super::definition::{Column, Definition, ForeignKey, Formula, OnDelete};
 use super::indexes::{self, options_clause, options_text};
-use super::meaning::meant;
 use super::names::quoted_name;
 use super::object::{Function, Parameter};
 use super::options::DEFAULT_SEQUENCE_KIND;
 use super::postgres::quote_path;
 use super::role::Privilege;
 use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+use super::stored::meaning::meant;
 use super::stream::Stream;
 use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
 use crate::Result;

@@ -13,11 +13,11 @@
 //! begin with the database's [`Prefix`].
 
 use super::changes::Changes;
-use super::codec::{is_default, sorted};
 use super::former::Former;
 use super::object::{Object, Objects};
 use super::record::{Needs, Record, unreadable};
-use super::repair;
+use super::stored::codec::{is_default, sorted};
+use super::stored::repair;
 use super::timeline::Timeline;
 use super::{Dialect, Switch};
 use crate::encoding::Prefix;

@@ -17,8 +17,8 @@
 
 use super::former::Former;
 use super::object::Objects;
-use super::repair::Repair;
 use super::store::{Head, Stored};
+use super::stored::repair::Repair;
 use super::{Catalog, Record, Switch, Table};
 use crate::encoding::Prefix;
 use crate::{Error, Result};

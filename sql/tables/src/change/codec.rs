@@ -1,7 +1,7 @@
 //! The stored form of a [`Change`], in the record of a batch.
 
 use super::statement::{Change, Clauses, ColumnDefinition, GrantOrRevoke, Granted};
-use crate::catalog::codec::{restore_tokens, stored_proto};
+use crate::catalog::stored::codec::{restore_tokens, stored_proto};
 use crate::catalog::{ElementKind, Privilege};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -5,7 +5,7 @@ use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
 use super::table::check_name;
 use crate::catalog::Dialect;
-use crate::catalog::meaning::repeats;
+use crate::catalog::stored::meaning::repeats;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Precision, Type};

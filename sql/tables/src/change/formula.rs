@@ -9,7 +9,8 @@
 use super::draft::Draft;
 use super::table::in_definition;
 use crate::catalog::formula::{Formulas, InZone, Text};
-use crate::catalog::{Column, Definition, Rules, repair, unknown_column};
+use crate::catalog::stored::repair;
+use crate::catalog::{Column, Definition, Rules, unknown_column};
 use crate::error::{Code, Error, Result};
 use crate::value::Value;
 

@@ -6,9 +6,9 @@
 
 use super::edit::{ObjectEdit, SequenceOption, TableEdit};
 use crate::catalog::clauses::{Conduct, Shape};
-use crate::catalog::codec::is_default;
 use crate::catalog::graph::Graph;
 use crate::catalog::spelling::Spellings;
+use crate::catalog::stored::codec::is_default;
 use crate::catalog::vectors::Vectors;
 use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};

@@ -15,8 +15,8 @@ use super::gate::Closed;
 use super::schema_lease::Announcement;
 use super::{Schema, dropped};
 use crate::catalog::Switch;
-use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
+use crate::catalog::stored::repair::Repair;
 use crate::catalog::timeline::Timeline;
 use crate::change::{Changes, Draft};
 use crate::error::Result;
@@ -140,7 +140,7 @@ impl Schema {
         Ok(Some(changes))
     }
 
-    /// Stores the [repairs](crate::catalog::repair) that loading the catalog has made in memory,
+    /// Stores the [repairs](crate::catalog::stored::repair) that loading the catalog has made in memory,
     /// and returns them.
     pub(crate) async fn repair(self: &Arc<Self>) -> Result<Vec<Repair>> {
         if self.known.load().timeline.repairs.is_empty() {

@@ -1,6 +1,6 @@
 //! Where the JSON of a catalog row differs from its type.
 
-use super::Column;
+use crate::catalog::Column;
 use crate::value::{Element, Type};
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

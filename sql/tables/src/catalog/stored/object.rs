@@ -3,16 +3,16 @@
 //! Level 5 stores each of its new kinds as a named schema with the member `extension`, and under a
 //! name with a dollar sign unless it is in the main namespace. It stores `EXECUTE` as `USAGE`.
 
-use super::{Function, Object, ObjectKind, Sequence, VectorIndex, View};
 use crate::catalog::bundle::Bundle;
-use crate::catalog::codec::{is_default, sorted};
 use crate::catalog::definition::Unknown;
 use crate::catalog::graph::Graph;
 use crate::catalog::options::Options;
 use crate::catalog::record::Needs;
 use crate::catalog::role::{Privilege, Role};
 use crate::catalog::spelling::Spellings;
+use crate::catalog::stored::codec::{is_default, sorted};
 use crate::catalog::stream::Stream;
+use crate::catalog::{Function, Object, ObjectKind, Sequence, VectorIndex, View};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const DATABASE_OPTIONS: &str = "$options";
 const GROUP_PREFIX: &str = "$group ";
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Stored {
+pub(in crate::catalog) struct Stored {
     needs: Needs,
     id: u32,
     name: String,
@@ -163,7 +163,7 @@ impl From<Stored> for Object {
 }
 
 /// Tells `EXECUTE` from `USAGE` in stored roles, by the kind of object that each grant is on.
-pub(super) fn restore_execute(objects: &mut BTreeMap<u32, Arc<Object>>) {
+pub(in crate::catalog) fn restore_execute(objects: &mut BTreeMap<u32, Arc<Object>>) {
     let is_called =
         |object: &&Arc<Object>| object.function().is_some() || object.stream().is_some();
     let called: BTreeSet<u32> =

@@ -6,8 +6,8 @@
 //!
 //! No repair touches a row of a table.
 
-use super::Record;
-use super::definition::{Column, Definition, ForeignKey, Formula, Phase};
+use crate::catalog::Record;
+use crate::catalog::definition::{Column, Definition, ForeignKey, Formula, Phase};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A part that was removed from a table's definition.
@@ -20,7 +20,7 @@ pub(crate) struct Repair {
 }
 
 /// Repairs the records of a catalog. Returns the repairs of the newest definitions.
-pub(super) fn repair_records(records: &mut [Record]) -> Vec<Repair> {
+pub(in crate::catalog) fn repair_records(records: &mut [Record]) -> Vec<Repair> {
     for former in records.iter_mut().filter_map(|record| record.before.as_mut()) {
         repair_table(former);
     }

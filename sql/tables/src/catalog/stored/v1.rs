@@ -1,8 +1,8 @@
 //! Reads catalog rows of level 1, which encode a table with [`codec`](proto::codec).
 
-use super::definition;
-use super::definition::{Column, Definition, KeyColumn};
-use super::record::Record;
+use crate::catalog::definition;
+use crate::catalog::definition::{Column, Definition, KeyColumn};
+use crate::catalog::record::Record;
 use crate::value::Type;
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
@@ -153,7 +153,7 @@ impl From<Descriptor> for Record {
         let key = key.collect();
         let columns = old.columns.iter();
         let columns = columns.map(|c| Column::new(c.id, &c.name, c.data_type, c.not_null));
-        let parent = old.interleave.map(|interleave| super::Interleave {
+        let parent = old.interleave.map(|interleave| definition::Interleave {
             parent: interleave.parent,
             on_delete: match interleave.on_delete {
                 OnDelete::Cascade => definition::OnDelete::Cascade,

@@ -2,8 +2,6 @@
 //!
 //! Objects have no phases. They change at the same timestamp as the tables of their change (J13).
 
-mod codec;
-
 use super::bundle::Bundle;
 use super::clauses::Counting;
 use super::definition::Unknown;
@@ -12,6 +10,7 @@ use super::options::Options;
 use super::record::{Needs, unreadable};
 use super::role::Role;
 use super::spelling::Spellings;
+use super::stored;
 use super::stream::Stream;
 use crate::error::{Error, Result};
 use crate::value::{Declared, Enum};
@@ -26,7 +25,7 @@ pub const SETTING: &str = "pg_";
 
 /// A part of a catalog that has no rows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "codec::Stored", into = "codec::Stored")]
+#[serde(from = "stored::object::Stored", into = "stored::object::Stored")]
 pub struct Object {
     /// The levels that a program must support to use the object.
     pub needs: Needs,
@@ -410,7 +409,7 @@ impl Objects {
             names.extend(name(&new).map(|name| (name, new.id)));
             by_id.insert(new.id, Arc::new(new));
         }
-        codec::restore_execute(&mut by_id);
+        stored::object::restore_execute(&mut by_id);
         Objects(Arc::new(All { by_id, names }))
     }
 
