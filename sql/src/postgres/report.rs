@@ -87,9 +87,7 @@ impl Report {
                     .generated
                     .as_ref()
                     .filter(|_| column.serves_index)
-                    .map_or(&column.name[..], |formula| {
-                        tables::catalog::without_mark_8(&formula.text)
-                    })
+                    .map_or(&column.name[..], |formula| &formula.text)
             });
             format!("Key ({})={}", Vec::from_iter(names).join(", "), error.key().unwrap_or("(…)"))
         };

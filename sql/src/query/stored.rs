@@ -22,7 +22,7 @@ use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::Uses;
 use tables::catalog::{Catalog, Column, Dialect};
-use tables::catalog::{NEXT_NUMBER, has_mark_8, meant, zone_of_mark_8};
+use tables::catalog::{NEXT_NUMBER, ZoneSource};
 use tables::formula::{Compiled, Formulas, Moment, Text};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::Client;
@@ -130,7 +130,7 @@ const ZONES_MAX: usize = 32;
 struct OtherZones {
     columns: Vec<Column>,
     /// The parts of each [`Text`].
-    texts: Vec<(String, Option<Type>, Option<Column>)>,
+    texts: Vec<(String, ZoneSource, Option<Type>, Option<Column>)>,
     compiled: Mutex<BTreeMap<String, Arc<Stored>>>,
 }
 
@@ -141,8 +141,9 @@ impl OtherZones {
             return Ok(known.clone());
         }
         zone.spelling = Default::default();
-        let texts = Vec::from_iter(self.texts.iter().map(|(text, column, target)| Text {
+        let texts = Vec::from_iter(self.texts.iter().map(|(text, zone, column, target)| Text {
             text,
+            zone,
             column: *column,
             target: target.as_ref(),
         }));
@@ -216,8 +217,10 @@ impl Stored {
         bound.tree.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         let types = bound.columns.iter().map(|column| Some(column.field.data_type)).collect();
         let program = Program::new(bound, used, Settings::default())?;
-        let owned = |text: &Text<'_>| (text.text.to_owned(), text.column, text.target.cloned());
-        let other_zones = texts.iter().any(|text| has_mark_8(text.text)).then(|| OtherZones {
+        let owned = |text: &Text<'_>| {
+            (text.text.to_owned(), text.zone.clone(), text.column, text.target.cloned())
+        };
+        let other_zones = texts.iter().any(|text| text.zone.follows_writer()).then(|| OtherZones {
             columns: columns.to_vec(),
             texts: texts.iter().map(owned).collect(),
             compiled: Mutex::default(),
@@ -253,11 +256,11 @@ impl Compiled for Stored {
         let Some(others) = &self.other_zones else { return Ok(found) };
         let own = self.zone.as_ref().map_or("UTC", Zone::name);
         let mut by_zone = BTreeMap::new();
-        for (at, (text, ..)) in others.texts.iter().enumerate() {
+        for (at, (_, source, ..)) in others.texts.iter().enumerate() {
+            let ZoneSource::Writer { declared } = source else { continue };
             let zone = match writing {
-                _ if !has_mark_8(text) => None,
                 Some(writing) => writing.connection.as_ref().and_then(|state| state.zone()),
-                None => zone_of_mark_8(text).and_then(Zone::of_setting),
+                None => declared.as_deref().and_then(Zone::of_setting),
             };
             let Some(zone) = zone.filter(|zone| zone.name() != own) else { continue };
             let local = match by_zone.entry(zone.name().to_owned()) {
@@ -352,7 +355,7 @@ pub(crate) fn without_tables<T>(
 }
 
 fn parse(text: &str) -> Result<Expr> {
-    if let Ast::Query(query) = parser::parse(&format!("SELECT {}", meant(text)))?
+    if let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))?
         && let SetExpr::Select(mut select) = *query.body
         && select.projection.len() == 1
         && let Some(SelectItem::UnnamedExpr(mut expr)) = select.projection.pop()

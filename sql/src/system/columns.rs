@@ -39,7 +39,7 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
         for (column, index) in table.columns().iter().filter(|of| !of.serves_index).zip(1..) {
             let state = if column.filling { "VALIDATING" } else { "COMMITTED" };
             let identity = identity(catalog, column);
-            let text = |formula: &Formula| table.definition().written(formula).into_owned();
+            let text = |formula: &Formula| table.definition().written(formula).to_owned();
             let texts = Texts {
                 default: statements.written_default(table, column),
                 generated: column.generated.as_ref().map(text),
@@ -63,8 +63,7 @@ pub(super) fn of_views(catalog: &Catalog, is_wanted: &dyn Fn(&str) -> bool) -> V
     let mut unlimited = catalog.clone().with_strict(false);
     unlimited.rights = None;
     let describe = |view: &View| {
-        let program = Parsed::new(&tables::catalog::meant(&view.query))?
-            .query_program(&unlimited, &NO_PARAMS, true);
+        let program = Parsed::new(&view.query)?.query_program(&unlimited, &NO_PARAMS, true);
         program.map(|program| program.fields())
     };
     let mut rows = Vec::new();

@@ -117,7 +117,7 @@ fn constraints_of(table: &Table) -> Vec<Constraint<'_>> {
         table,
         columns: column_names(table, check.formula.uses.iter().copied()),
         rule: Rule::Check {
-            clause: definition.written(&check.formula).into_owned(),
+            clause: definition.written(&check.formula).to_owned(),
             is_checked: check.phase == Phase::Public,
         },
     }));

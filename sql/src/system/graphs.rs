@@ -6,7 +6,7 @@ use crate::query::uses::resolve;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use tables::catalog::{Catalog, Dialect, INFO_READER, Object};
-use tables::catalog::{ElementTable, End, Graph, Property, meant};
+use tables::catalog::{ElementTable, End, Graph, Property};
 use tables::{Field, Row, Type, Value, kind_name};
 
 pub(super) const TABLES: &[Declaration] = &[Declaration {
@@ -80,9 +80,8 @@ fn metadata(name: &str, graph: &Graph, types: &[Field]) -> Json {
 /// The value of a property. Programs take it for the name of a column, so that has backticks only
 /// if it needs them.
 fn shown(value: &str) -> String {
-    let text = meant(value);
-    let name = text.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
-    name.filter(|name| Dialect::GoogleSql.name(name) == *name).unwrap_or(&text[..]).to_owned()
+    let name = value.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
+    name.filter(|name| Dialect::GoogleSql.name(name) == *name).unwrap_or(value).to_owned()
 }
 
 fn element_table(table: &ElementTable) -> Json {

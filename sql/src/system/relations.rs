@@ -117,10 +117,7 @@ fn views(catalog: &Catalog) -> Vec<Row> {
         let mut row = named(&object.name);
         let query = match catalog.dialect {
             Dialect::GoogleSql => object.written(&view.query),
-            Dialect::Postgres => {
-                let written = object.spellings.get(&view.query).unwrap_or(&view.query);
-                tables::catalog::without_mark_8(written).to_owned()
-            }
+            Dialect::Postgres => view.query.clone(),
         };
         row.extend([Value::from(query), security.into()]);
         Some(row)

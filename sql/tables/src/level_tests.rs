@@ -1,8 +1,9 @@
 //! E1: the JSON rows that published programs have written keep their meaning and their bytes.
 
 use crate::batch::record::Record as Batch;
+use crate::catalog::Dialect::{GoogleSql, Postgres};
 use crate::catalog::store::Head;
-use crate::catalog::{Object, Record, Unknown};
+use crate::catalog::{Column, Object, Record, Unknown, ZoneSource};
 use crate::databases::Named;
 use crate::databases::retention::Asked;
 use crate::encoding::Prefix;
@@ -37,12 +38,13 @@ const PAUSED: &str = include_str!("../../../tests/levels/7/head.txt");
 const HINDERED: &str = include_str!("../../../tests/levels/8/rows.txt");
 
 /// The files that define the stored types.
-const TYPES: [&str; 19] = [
+const TYPES: [&str; 20] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/graph.rs"),
     include_str!("catalog/object.rs"),
     include_str!("catalog/stored/object.rs"),
+    include_str!("catalog/stored/codec.rs"),
     include_str!("catalog/record.rs"),
     include_str!("catalog/role.rs"),
     include_str!("catalog/store.rs"),
@@ -86,7 +88,10 @@ fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
                 value: row.to_vec().into(),
                 written: Timestamp::MAX,
             };
-            assert_eq!(Batch::decode(&row).expect("a batch").commits.len(), stored.applied);
+            assert_eq!(
+                Batch::decode(&row, GoogleSql).expect("a batch").commits.len(),
+                stored.applied
+            );
             json(&stored)
         }
         other => panic!("unknown kind of row {other:?}"),
@@ -108,15 +113,46 @@ fn rows_from_level_5_on_keep_their_bytes() {
         let members: Unknown = serde_json::from_str(row).expect("an object");
         let rewritten = if members.contains_key("statements") {
             let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
-            let batch = Batch::decode(&Row { key: key.clone(), value, written: Timestamp::MAX });
+            let batch =
+                Batch::decode(&Row { key: key.clone(), value, written: Timestamp::MAX }, GoogleSql);
             let Batch { commits, .. } = serde_json::from_str(row).expect("a batch");
-            Batch { commits, ..batch.expect("a batch") }.write(&key).value.expect("a row").to_vec()
+            Batch { commits, ..batch.expect("a batch") }
+                .write(&key, GoogleSql)
+                .value
+                .expect("a row")
+                .to_vec()
         } else if members.contains_key("after") {
             Record::decode(row.as_bytes()).expect("a table").encode()
         } else {
-            Object::decode(row.as_bytes()).expect("an object").encode()
+            Object::decode(row.as_bytes(), GoogleSql).expect("an object").encode(GoogleSql)
         };
         assert_eq!(String::from_utf8_lossy(&rewritten), row);
+    }
+}
+
+#[test]
+fn decoded_texts_have_their_present_meaning_and_no_marks() {
+    let row = |rows: &'static str, line: usize| rows.lines().nth(line).expect("a row");
+    let day = |row: &str| {
+        let table = Record::decode(row.as_bytes()).expect("a table").after.expect("it is in use");
+        let Column { default, generated, .. } = table.column_named("day").expect("it exists");
+        let formula = default.clone().or(generated.clone()).expect("an expression");
+        (table.written(&formula).to_owned(), formula.text, formula.zone)
+    };
+    let marked = row(ROWS_7, 0);
+    assert_eq!(day(marked), ("s::date".into(), "s::DATE".into(), ZoneSource::Database));
+    let older = marked.replace("/* level 7 */ ", "");
+    let converted = ("s::PLAIN_DATE".into(), "s::PLAIN_DATE".into(), ZoneSource::Database);
+    assert_eq!(day(&older), converted);
+    let rewritten = Record::decode(older.as_bytes()).expect("a table").encode();
+    assert_eq!(day(str::from_utf8(&rewritten).expect("JSON")), converted);
+    let in_tokyo = ZoneSource::Writer { declared: Some("Asia/Tokyo".into()) };
+    assert_eq!(day(row(ROWS_8, 0)), ("current_date".into(), "current_date".into(), in_tokyo));
+
+    let older = row(ROWS_7, 2).replace("/* level 7 */ ", "");
+    for (dialect, count) in [(GoogleSql, "INTERVAL ('36')"), (Postgres, "INTERVAL '36'")] {
+        let view = Object::decode(older.as_bytes(), dialect).expect("a view");
+        assert!(view.view().expect("a view").query.contains(count), "{view:?}");
     }
 }
 

@@ -18,7 +18,6 @@ use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
-use tables::catalog::meant;
 use tables::catalog::{Dialect, Table, View};
 use tables::postgres::SqlState;
 use tables::{Code, Error};
@@ -413,7 +412,7 @@ impl Binder<'_> {
             ));
         }
         let (Ast::Query(query), hints) = (match catalog.dialect {
-            Dialect::GoogleSql => parse_with_hints(&meant(&view.query), false)?,
+            Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
             Dialect::Postgres => {
                 crate::postgres::parse::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
             }

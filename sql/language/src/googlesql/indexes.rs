@@ -7,7 +7,6 @@ use crate::bind::{self, Environment, Given, Parameters, no_system_tables};
 use crate::syntax::with_nanos;
 use scalar::Zone;
 use sqlparser::ast::SelectItem;
-use tables::catalog::meant;
 use tables::catalog::{Catalog, Table};
 use tables::change::Plan;
 use tables::change::{Change, Clauses, ColumnDefinition, CreateIndex, TableChange};
@@ -98,8 +97,7 @@ pub(crate) fn column_for(catalog: &Catalog, table: &Table, text: &str) -> Result
     let field = bound.columns.remove(0).field;
     let is_refused = field.data_type == tables::Type::Interval || field.data_type.has_tokens();
     if is_refused || !field.data_type.has_order() {
-        let message =
-            format!("an index cannot have `{}`: its type is {}", meant(text), field.data_type);
+        let message = format!("an index cannot have `{text}`: its type is {}", field.data_type);
         return Err(Error::new(Code::InvalidDefinition, message));
     }
     Ok(ColumnDefinition {

@@ -398,7 +398,7 @@ impl Planner<'_> {
         let columns = Vec::from_iter(table.columns.iter().map(meanings::outline));
         table.columns.iter_mut().try_for_each(|column| self.settle_column(&columns, column))?;
         for check in &mut table.checks {
-            self.settle_rule(&columns, None, &mut check.condition.text)?;
+            self.settle_rule(&columns, None, &mut check.condition)?;
         }
         if let Some((parent, _)) = &mut table.interleave {
             *parent = self.existing(parent)?;

@@ -89,8 +89,7 @@ impl Source<'_> {
         let qualifies = self.catalog.dialect == Dialect::Postgres && self.path.is_empty();
         let qualified =
             qualifies.then(|| stack::parsing(|| texts::qualified_query(self.catalog, view)));
-        let query = qualified.flatten().or_else(|| Some(view.view()?.query.clone()))?;
-        Some(tables::catalog::without_mark_8(&query).to_owned())
+        qualified.flatten().or_else(|| Some(view.view()?.query.clone()))
     }
 
     /// The columns with a row in `pg_attrdef`: its OID, the table and the position.
@@ -126,7 +125,6 @@ impl Source<'_> {
         if self.catalog.dialect == Dialect::GoogleSql {
             return [text.to_owned(), text.to_owned()];
         }
-        let text = tables::catalog::without_mark_8(text);
         let zone = Zone::of(self.catalog).ok().flatten();
         stack::parsing(|| {
             let around = Catalog::around(Dialect::Postgres, table.columns().iter());

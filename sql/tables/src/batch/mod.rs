@@ -108,7 +108,8 @@ pub fn run_once<'a>(
 /// # Errors
 /// A read failed.
 pub async fn is_idle(schema: &Arc<Schema>) -> Result<bool> {
-    let batches = unfinished(schema.client(), schema.prefix(), schema.name()).await?;
+    let batches =
+        unfinished(schema.client(), schema.prefix(), schema.name(), schema.last().dialect).await?;
     Ok(batches.is_empty() && jobs::needed(&*schema.newest().await).is_empty())
 }
 
@@ -118,7 +119,7 @@ pub(crate) async fn start(schema: &Arc<Schema>) {
     if schema.is_shared() {
         return;
     }
-    match unfinished(schema.client(), schema.prefix(), schema.name()).await {
+    match unfinished(schema.client(), schema.prefix(), schema.name(), schema.last().dialect).await {
         Ok(batches) if !batches.is_empty() => {
             let worker = schema.clone();
             schema.spawn(Box::pin(async move {

@@ -6,7 +6,8 @@
 //! Older programs never read these rows, so the rows need no level. Backups and copies omit them.
 
 use crate::catalog::spelling::Spellings;
-use crate::catalog::{Catalog, Phase, Unknown};
+use crate::catalog::stored::meaning::Conversion;
+use crate::catalog::{Catalog, Dialect, Phase, Unknown};
 use crate::change::Change;
 use crate::encoding::Prefix;
 use crate::error::{Error, Result};
@@ -86,10 +87,15 @@ pub(crate) struct Unfinished {
 }
 
 impl Record {
-    pub fn decode(row: &Row) -> Result<Record> {
-        let mut record: Record = serde_json::from_slice(&row.value).map_err(|error| {
+    /// Reads a row, and leaves its statements as they are stored.
+    fn parse(row: &Row) -> Result<Record> {
+        serde_json::from_slice(&row.value).map_err(|error| {
             Error::internal(format!("the record of a batch cannot be read: {error}"))
-        })?;
+        })
+    }
+
+    pub fn decode(row: &Row, dialect: Dialect) -> Result<Record> {
+        let mut record = Record::parse(row)?;
         record.commits.resize(record.applied, row.written);
         let spellings = std::mem::take(&mut record.spellings);
         for (change, spellings) in record.statements.iter_mut().zip(spellings) {
@@ -97,14 +103,20 @@ impl Record {
                 clauses.spellings = spellings;
             }
         }
+        for change in &mut record.statements {
+            Conversion::Decode(dialect).change(change);
+        }
         Ok(record)
     }
 
     /// Returns the write that stores the record.
-    pub fn write(&self, key: &Key) -> Write {
+    pub fn write(&self, key: &Key, dialect: Dialect) -> Write {
         let mut stored = self.clone();
         if self.is_finished() {
             stored.statements.clear();
+        }
+        for change in &mut stored.statements {
+            Conversion::Encode(dialect).change(change);
         }
         let spellings = |change: &Change| Some(change.clauses()?.spellings.clone());
         stored.spellings =
@@ -202,12 +214,13 @@ pub(crate) fn unfinished<'a>(
     client: &'a Client,
     prefix: Prefix,
     database: &'a str,
+    dialect: Dialect,
 ) -> BoxFuture<'a, Result<Vec<Unfinished>>> {
     Box::pin(async move {
         let range = KeyRange::prefix(&key(prefix, ""));
         let mut found = Vec::new();
         for row in client.snapshot(TimestampBound::Strong)?.scan_all(&range).await? {
-            let record = Record::decode(&row)?;
+            let record = Record::decode(&row, dialect)?;
             if record.database == database && !record.is_finished() {
                 found.push(Unfinished { key: row.key, record });
             }
@@ -223,7 +236,7 @@ pub(crate) fn expire<'a>(client: &'a Client, databases: &'a [Prefix]) -> BoxFutu
         let snapshot = client.snapshot(TimestampBound::Strong)?;
         let oldest = snapshot.timestamp().minus(RESULT_KEPT);
         let is_unused = |row: &Row| {
-            Record::decode(row).is_ok_and(|record| record.is_finished())
+            Record::parse(row).is_ok_and(|record| record.is_finished())
                 || !databases.iter().any(|prefix| row.key.starts_with(&key(*prefix, "")))
         };
         let mut rows =

@@ -211,7 +211,7 @@ impl Runner {
             let is_stored =
                 found.is_some() || self.is_named || (has_rest && !has_fault(plants::REST_UNSTORED));
             if is_stored && found.as_ref() != Some(&record) {
-                draft.note(record.write(&self.key));
+                draft.note(record.write(&self.key, catalog.dialect));
             }
             *after.lock() = (record, is_stored);
             self.schema.changes(draft, from)
@@ -222,7 +222,8 @@ impl Runner {
     }
 
     fn stored_record(&self, locked: &Locked) -> Result<Option<Record>> {
-        let found = locked.note.as_ref().map(Record::decode).transpose()?;
+        let dialect = locked.stored.head.dialect;
+        let found = locked.note.as_ref().map(|row| Record::decode(row, dialect)).transpose()?;
         match found.filter(|found| found.database == self.schema.name()) {
             None if self.is_stored => Err(not_run().into_error(Error::schema(""))),
             found => Ok(found),

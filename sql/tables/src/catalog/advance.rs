@@ -148,7 +148,8 @@ fn updated(old: &Stored, prefix: Prefix, changed: &Changed) -> Option<(Stored, B
             stored.set(id, value.map(Record::decode).transpose().ok()?);
             ids.insert(id);
         } else {
-            objects.insert(id, value.map(Object::decode).transpose().ok()?);
+            let object = value.map(|row| Object::decode(row, stored.head.dialect));
+            objects.insert(id, object.transpose().ok()?);
         }
     }
     if !objects.is_empty() {

@@ -4,7 +4,7 @@
 
 use super::stored::codec::is_default;
 use super::{Catalog, Column, Definition, ForeignKey, Index, Numbering, Object, OnDelete, Table};
-use super::{Dialect, ObjectKind, object::SETTING};
+use super::{Dialect, ObjectKind, ZoneSource, object::SETTING};
 use crate::value::{BaseType, NAME_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 
@@ -325,15 +325,16 @@ impl Definition {
         shape
     }
 
-    /// The texts of all expressions of the table and its indexes.
-    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+    /// The texts of all expressions of the table and its indexes, each with its time zone.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = (&mut String, &ZoneSource)> {
         let columns =
             self.columns.iter_mut().flat_map(|of| of.default.iter_mut().chain(&mut of.generated));
         let formulas = columns.chain(self.checks.iter_mut().map(|check| &mut check.formula));
         let shapes = self.shapes.iter_mut().flat_map(|(_, Shape { parts, predicate })| {
             parts.iter_mut().flat_map(|part| &mut part.expression).chain(predicate)
         });
-        formulas.map(|formula| &mut formula.text).chain(shapes)
+        let shapes = shapes.map(|text| (text, &ZoneSource::Database));
+        formulas.map(|formula| (&mut formula.text, &formula.zone)).chain(shapes)
     }
 
     /// Removes what the table says about parts that it no longer has.

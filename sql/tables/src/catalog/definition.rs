@@ -6,7 +6,7 @@
 use super::clauses::{Commented, Conduct, Materialized, Shape};
 use super::options::Options;
 use super::spelling::Spellings;
-use super::stored::codec::{is_default, sorted};
+use super::stored::codec::{StoredFormula, is_default, sorted};
 use super::stream::Watch;
 use super::vectors::Vectors;
 use crate::catalog::SameName;
@@ -126,12 +126,34 @@ pub enum Numbering {
 
 /// An expression over the columns of one row, in the dialect of its database.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredFormula", into = "StoredFormula")]
 pub struct Formula {
     /// The source text.
     pub text: String,
+    /// The time zone in which the expression is computed.
+    pub zone: ZoneSource,
     /// The ids of the columns that the expression refers to.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub uses: Vec<u32>,
+}
+
+/// Where an expression gets its time zone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum ZoneSource {
+    /// The default time zone of the database.
+    #[default]
+    Database,
+    /// The zone of the connection that writes the row, as PostgreSQL's defaults and checks need it.
+    Writer {
+        /// The zone for rows that exist already, unless it is that of the database.
+        declared: Option<String>,
+    },
+}
+
+impl ZoneSource {
+    /// Whether two writers can get different values for the same row.
+    pub fn follows_writer(&self) -> bool {
+        matches!(self, ZoneSource::Writer { .. })
+    }
 }
 
 /// The conditions that a column's values must satisfy.

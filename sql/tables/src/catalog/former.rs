@@ -23,7 +23,7 @@ pub(crate) struct Former {
     /// The timestamp at which the change takes effect.
     pub until: Timestamp,
     /// The objects that the change replaces or drops.
-    objects: Vec<Object>,
+    pub(super) objects: Vec<Object>,
     /// The ids of the objects that it creates.
     created: BTreeSet<u32>,
     /// The ids of the sequences that it restarts or drops. Writers use their counters until then,

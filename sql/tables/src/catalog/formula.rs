@@ -5,7 +5,7 @@
 //! simulation uses [`NoFormulas`].
 
 use crate::catalog::uses::Uses;
-use crate::catalog::{Catalog, Column, Object};
+use crate::catalog::{Catalog, Column, Formula, Object, ZoneSource};
 use crate::value::{Row, Type};
 use crate::{Error, Result};
 use std::sync::Arc;
@@ -79,6 +79,8 @@ impl Formulas for InZone<'_> {
 pub struct Text<'t> {
     /// The text, as declared.
     pub text: &'t str,
+    /// The time zone in which the expression is computed.
+    pub zone: &'t ZoneSource,
     /// The type of the target column. A numeric literal is parsed as this type. `None` means that
     /// the expression is a `CHECK` condition.
     pub column: Option<Type>,
@@ -89,7 +91,13 @@ pub struct Text<'t> {
 impl<'t> Text<'t> {
     /// The text of an expression for `target`. Without one, it is a `CHECK` condition.
     pub(crate) fn new(text: &'t str, target: Option<&'t Column>) -> Text<'t> {
-        Text { text, column: target.map(|target| target.data_type), target }
+        let column = target.map(|target| target.data_type);
+        Text { text, zone: &ZoneSource::Database, column, target }
+    }
+
+    /// Like [`new`](Self::new), for an expression of a table.
+    pub(crate) fn of(formula: &'t Formula, target: Option<&'t Column>) -> Text<'t> {
+        Text { zone: &formula.zone, ..Text::new(&formula.text, target) }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Property graphs. A graph is a view over tables: it has names and formulas, and no rows.
 
 use super::names::quoted_name;
-use super::stored::meaning::meant;
 use serde::{Deserialize, Serialize};
 
 /// A property graph.
@@ -119,7 +118,7 @@ impl Label {
     fn declaration(&self) -> String {
         let property = |Property { name, value, options }: &Property| match identifier(name) {
             name if name == *value => name + &clause(options.as_deref()),
-            name => format!("{} AS {name}{}", meant(value), clause(options.as_deref())),
+            name => format!("{value} AS {name}{}", clause(options.as_deref())),
         };
         let name = identifier(&self.name) + &clause(self.options.as_deref());
         match Vec::from_iter(self.properties.iter().map(property)).join(", ") {

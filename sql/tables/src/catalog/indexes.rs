@@ -57,7 +57,7 @@ impl Table {
     /// The expression of an index that a column stands for.
     pub fn expression_of(&self, id: u32) -> Option<String> {
         let column = self.definition().column(id).filter(|column| column.serves_index)?;
-        Some(self.definition().written(column.generated.as_ref()?).into_owned())
+        Some(self.definition().written(column.generated.as_ref()?).to_owned())
     }
 
     fn ordered(&self, parts: impl Iterator<Item = (u32, bool)>) -> String {

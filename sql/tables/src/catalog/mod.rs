@@ -50,7 +50,7 @@ pub(crate) mod work;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
+    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown, ZoneSource,
 };
 pub use dialect::Dialect;
 pub use dump::Broken;
@@ -87,13 +87,7 @@ pub use spelling::Spellings;
 pub use spelling::loose;
 pub use statements::{Statements, action};
 pub use stored::meaning::PLAIN_TYPES;
-pub use stored::meaning::has_mark_8;
 pub use stored::meaning::is_unit_of_time;
-pub use stored::meaning::marked;
-pub use stored::meaning::meant;
-pub use stored::meaning::with_mark_8;
-pub use stored::meaning::without_mark_8;
-pub use stored::meaning::zone_of_mark_8;
 pub use stored::v1::{Descriptor, TableState};
 pub use stream::Capture;
 pub use stream::SWITCHES as STREAM_SWITCHES;

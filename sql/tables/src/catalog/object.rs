@@ -2,19 +2,19 @@
 //!
 //! Objects have no phases. They change at the same timestamp as the tables of their change (J13).
 
+use super::Dialect;
 use super::bundle::Bundle;
 use super::clauses::Counting;
 use super::definition::Unknown;
 use super::graph::Graph;
 use super::options::Options;
-use super::record::{Needs, unreadable};
+use super::record::{Needs, from_json};
 use super::role::Role;
 use super::spelling::Spellings;
-use super::stored;
+use super::stored::{self, meaning::Conversion};
 use super::stream::Stream;
 use crate::error::{Error, Result};
 use crate::value::{Declared, Enum};
-use proto::level;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -359,22 +359,16 @@ impl Object {
         }
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("a record has text keys only")
+    pub(crate) fn encode(&self, dialect: Dialect) -> Vec<u8> {
+        let mut stored = self.clone();
+        Conversion::Encode(dialect).object(&mut stored);
+        serde_json::to_vec(&stored).expect("a record has text keys only")
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Object> {
-        #[derive(Deserialize)]
-        struct Header {
-            needs: Needs,
-        }
-        let damaged = |error: serde_json::Error| unreadable(format!("damaged: {error}"));
-        let Header { needs } = serde_json::from_slice(bytes).map_err(damaged)?;
-        if needs.read > level::NEWEST {
-            let text = "written by a newer program: it needs level";
-            return Err(unreadable(format!("{text} {}", needs.read)));
-        }
-        serde_json::from_slice(bytes).map_err(damaged)
+    pub(crate) fn decode(bytes: &[u8], dialect: Dialect) -> Result<Object> {
+        let mut object = from_json(bytes)?;
+        Conversion::Decode(dialect).object(&mut object);
+        Ok(object)
     }
 }
 
@@ -504,13 +498,13 @@ mod tests {
     #[test]
     fn a_record_keeps_what_a_newer_program_has_added() {
         let bytes = br#"{"needs":{"read":3,"write":3},"id":7,"name":"Popular","view":{"query":"SELECT 1 AS a","uses":[2],"names":["a"]},"owner":"ann"}"#;
-        let object = Object::decode(bytes).expect("it is whole");
+        let object = Object::decode(bytes, Dialect::GoogleSql).expect("it is whole");
         assert_eq!(object.view().map(|view| &view.uses[..]), Some(&[2][..]));
-        assert_eq!(object.encode(), bytes);
+        assert_eq!(object.encode(Dialect::GoogleSql), bytes);
         let objects: Objects = [object].into_iter().collect();
         assert!(objects.view("POPULAR").is_some() && objects.sequence("popular").is_err());
         let newer = String::from_utf8_lossy(bytes).replace("\"read\":3", "\"read\":99");
-        assert!(Object::decode(newer.as_bytes()).is_err());
+        assert!(Object::decode(newer.as_bytes(), Dialect::GoogleSql).is_err());
     }
 
     #[test]
@@ -528,7 +522,10 @@ mod tests {
         ];
         for (name, kind) in kinds {
             let object = Object::new(3, name, kind);
-            assert_eq!(Object::decode(&object.encode()), Ok(object));
+            assert_eq!(
+                Object::decode(&object.encode(Dialect::GoogleSql), Dialect::GoogleSql),
+                Ok(object)
+            );
         }
     }
 }

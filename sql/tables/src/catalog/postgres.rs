@@ -2,7 +2,6 @@
 
 use super::clauses::{ALL_LETTERS, Commented, Counting, default_name};
 use super::indexes::clause;
-use super::stored::meaning::without_mark_8;
 use super::stream::Stream;
 use super::{
     Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Options,
@@ -133,7 +132,7 @@ impl Statements<'_> {
         items.extend(
             definition.checks.iter().filter(|check| !definition.unproven.contains(&check.id)).map(
                 |check| {
-                    let text = without_mark_8(&check.formula.text);
+                    let text = &check.formula.text;
                     format!("CONSTRAINT {} CHECK ({text})", quote_ident(&check.name))
                 },
             ),
@@ -187,14 +186,12 @@ impl Statements<'_> {
                 " DEFAULT nextval({})",
                 Dialect::Postgres.string(&quote_path(&object.name))
             )),
-            _ => {
-                column.default.as_ref().map(|of| format!(" DEFAULT ({})", without_mark_8(&of.text)))
-            }
+            _ => column.default.as_ref().map(|of| format!(" DEFAULT ({})", of.text)),
         };
         let generated = column.generated.as_ref().map(|value| {
             let kind = if column.is_stored { "STORED" } else { "VIRTUAL" };
             let hidden = if column.hidden { " HIDDEN" } else { "" };
-            format!(" GENERATED ALWAYS AS ({}) {kind}{hidden}", without_mark_8(&value.text))
+            format!(" GENERATED ALWAYS AS ({}) {kind}{hidden}", value.text)
         });
         let on_update = column.on_update.iter().map(|value| format!(" ON UPDATE ({})", value.text));
         let length = column.vector_length.map(|length| format!(" VECTOR LENGTH {length}"));
@@ -298,7 +295,7 @@ impl Statements<'_> {
             format!(
                 "ALTER TABLE {name} ADD CONSTRAINT {} CHECK ({}) NOT VALID",
                 quote_ident(&check.name),
-                without_mark_8(&check.formula.text)
+                check.formula.text
             )
         });
         let part = |id: u32| {
@@ -511,7 +508,7 @@ impl Statements<'_> {
                 Some(format!(
                     "ALTER TABLE {} SET MATERIALIZED AS {}{data}",
                     quote_path(table.name()),
-                    without_mark_8(&view.query)
+                    view.query
                 ))
             }
             ObjectKind::Enum(labels) => {
@@ -525,7 +522,7 @@ impl Statements<'_> {
                     (true, true) => " SQL SECURITY DEFINER",
                     (true, false) => "",
                 };
-                Some(format!("CREATE VIEW {name}{security} AS {}", without_mark_8(&view.query)))
+                Some(format!("CREATE VIEW {name}{security} AS {}", view.query))
             }
             ObjectKind::ChangeStream(stream) => Some(self.postgres_stream(&name, stream)),
             ObjectKind::Sequence(sequence) if sequence.identity_of.is_none() => {

@@ -12,10 +12,13 @@
 //! A record is stored as JSON. A reader preserves fields that it does not know (E7). A row that does
 //! not begin with `{` has the encoding of [level 1](super::stored::v1).
 
+use super::Dialect;
 use super::definition::{Definition, Unknown};
+use super::stored::meaning::Conversion;
 use super::stored::v1;
 use crate::{Error, Result};
 use proto::{codec, level};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
@@ -88,7 +91,15 @@ impl Record {
 
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("a record has text keys only")
+        let stored = self.clone().converted(Conversion::Encode);
+        serde_json::to_vec(&stored).expect("a record has text keys only")
+    }
+
+    fn converted(mut self, conversion: fn(Dialect) -> Conversion) -> Record {
+        for table in self.before.iter_mut().chain(&mut self.after) {
+            conversion(table.dialect()).table(table);
+        }
+        self
     }
 
     /// Decodes a record.
@@ -100,13 +111,18 @@ impl Record {
             let word = codec::decode::<v1::Descriptor>(bytes);
             return word.map(Record::from).map_err(unreadable);
         }
-        let Header { needs } = serde_json::from_slice(bytes).map_err(damaged)?;
-        if needs.read > level::NEWEST {
-            let text = "written by a newer program: it needs level";
-            return Err(unreadable(format!("{text} {}", needs.read)));
-        }
-        serde_json::from_slice(bytes).map_err(damaged)
+        Ok(from_json::<Record>(bytes)?.converted(Conversion::Decode))
     }
+}
+
+/// Reads a row that begins with its [`Needs`].
+pub(super) fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    let Header { needs } = serde_json::from_slice(bytes).map_err(damaged)?;
+    if needs.read > level::NEWEST {
+        let text = "written by a newer program: it needs level";
+        return Err(unreadable(format!("{text} {}", needs.read)));
+    }
+    serde_json::from_slice(bytes).map_err(damaged)
 }
 
 fn damaged(error: serde_json::Error) -> Error {

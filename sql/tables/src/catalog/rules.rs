@@ -5,7 +5,6 @@
 //! ```
 
 use super::definition::{Column, Definition, Formula, Phase};
-use super::stored::meaning::has_mark_8;
 use super::table::place_of;
 use crate::catalog::formula::{Compiled, Formulas, Moment, Text};
 use crate::error::{Error, ErrorKind, Result};
@@ -56,9 +55,8 @@ impl Group {
         of: &'f [Column],
         found: impl Iterator<Item = (usize, &'f Formula)>,
     ) -> Result<Group> {
-        let text = |(index, formula): (usize, &'f Formula)| {
-            (index, Text::new(&formula.text, of.get(index)))
-        };
+        let text =
+            |(index, formula): (usize, &'f Formula)| (index, Text::of(formula, of.get(index)));
         let (places, texts): (Vec<usize>, Vec<Text<'_>>) = found.map(text).unzip();
         let compiled =
             if texts.is_empty() { None } else { Some(formulas.compile(None, columns, &texts)?) };
@@ -277,7 +275,7 @@ impl Rules {
         let Definition { checks, unproven, .. } = table.definition();
         let judged = checks
             .iter()
-            .filter(|check| check.phase == Phase::Public && has_mark_8(&check.formula.text));
+            .filter(|check| check.phase == Phase::Public && check.formula.zone.follows_writer());
         let ids = Vec::from_iter(judged.map(|check| check.id).chain(unproven.iter().copied()));
         self.check_except(table, rows, &ids, None)
     }

@@ -1,9 +1,7 @@
 //! How the author of a schema has spelled its parts. Dumps, `GetDatabaseDdl` and system tables show
 //! that. A spelling has no other effect, so it needs no level.
 
-use super::stored::meaning::meant_by;
-use super::{Definition, Dialect, Formula, Object};
-use std::borrow::Cow;
+use super::{Definition, Formula, Object};
 use std::collections::BTreeMap;
 
 /// For a part as Meridian writes it, the text that was declared. If an older program changes the
@@ -55,19 +53,14 @@ fn with_hints(stored: &str) -> String {
 impl Object {
     /// The query of this view or the body of this function, as it was declared in GoogleSQL.
     pub fn written(&self, stored: &str) -> String {
-        let written = self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored));
-        meant_by(&written, stored).into_owned()
+        self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored))
     }
 }
 
 impl Definition {
     /// An expression of the table, as it was declared.
-    pub fn written<'d>(&'d self, formula: &'d Formula) -> Cow<'d, str> {
-        let written = self.spellings.get(&formula.text).unwrap_or(&formula.text);
-        match self.dialect() {
-            Dialect::GoogleSql => meant_by(written, &formula.text),
-            Dialect::Postgres => super::stored::meaning::without_mark_8(written).into(),
-        }
+    pub fn written<'d>(&'d self, formula: &'d Formula) -> &'d str {
+        self.spellings.get(&formula.text).unwrap_or(&formula.text)
     }
 
     /// The expressions of the columns and of the checks.

@@ -9,7 +9,6 @@ use super::options::DEFAULT_SEQUENCE_KIND;
 use super::postgres::quote_path;
 use super::role::Privilege;
 use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
-use super::stored::meaning::meant;
 use super::stream::Stream;
 use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
 use crate::Result;
@@ -530,7 +529,7 @@ impl<'c> Statements<'c> {
     /// Like [`default_of`](Self::default_of), but as it was declared.
     pub fn written_default(&self, table: &Table, column: &Column) -> Option<String> {
         if let Some(formula) = &column.default {
-            return Some(table.definition().written(formula).into_owned());
+            return Some(table.definition().written(formula).to_owned());
         }
         let default = self.default_of(column)?;
         Some(table.definition().spellings.get(&loose(&default)).cloned().unwrap_or(default))
@@ -635,7 +634,7 @@ fn sequence_options(sequence: &Sequence, has_start: bool) -> String {
 
 fn create_function(object: &Object, function: &Function) -> String {
     let parameter = |Parameter { name, of, default }: &Parameter| {
-        let default = default.as_ref().map(|default| format!(" DEFAULT {}", meant(default)));
+        let default = default.as_ref().map(|default| format!(" DEFAULT {default}"));
         format!("{} {of}{}", quoted_name(name), default.unwrap_or_default())
     };
     let parameters = Vec::from_iter(function.parameters.iter().map(parameter)).join(", ");

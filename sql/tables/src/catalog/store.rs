@@ -17,6 +17,7 @@ use super::former::Former;
 use super::object::{Object, Objects};
 use super::record::{Needs, Record, unreadable};
 use super::stored::codec::{is_default, sorted};
+use super::stored::meaning::Conversion;
 use super::stored::repair;
 use super::timeline::Timeline;
 use super::{Dialect, Switch};
@@ -128,7 +129,15 @@ impl Head {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("a head has text keys only")
+        let stored = self.clone().converted(Conversion::Encode(self.dialect));
+        serde_json::to_vec(&stored).expect("a head has text keys only")
+    }
+
+    fn converted(mut self, conversion: Conversion) -> Head {
+        for object in self.former.iter_mut().flat_map(|former| &mut former.objects) {
+            conversion.object(object);
+        }
+        self
     }
 
     /// Decodes a head.
@@ -143,7 +152,8 @@ impl Head {
                 let text = "written by a newer program: it needs level";
                 return Err(unreadable(format!("{text} {}", needs.read)));
             }
-            return Ok(head);
+            let conversion = Conversion::Decode(head.dialect);
+            return Ok(head.converted(conversion));
         }
         let next_id = codec::decode(bytes).map_err(unreadable)?;
         Ok(Head { next_id, ..Head::default() })
@@ -199,7 +209,7 @@ impl Stored {
             if row.key == head {
                 stored.head = Head::decode(&row.value)?;
             } else if row.key.starts_with(&object) {
-                objects.push(Object::decode(&row.value)?);
+                objects.push(&row.value);
             } else {
                 let record = Record::decode(&row.value)?;
                 if let Some(table) = record.newest() {
@@ -207,7 +217,8 @@ impl Stored {
                 }
             }
         }
-        stored.objects = objects.into_iter().collect();
+        let objects = objects.into_iter().map(|row| Object::decode(row, stored.head.dialect));
+        stored.objects = objects.collect::<Result<_>>()?;
         Ok(stored)
     }
 
@@ -437,7 +448,7 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former:
     for (id, object) in &changes.objects {
         let key = object_key(prefix, *id);
         match object {
-            Some(object) => txn.put(key, object.encode().into()),
+            Some(object) => txn.put(key, object.encode(head.dialect).into()),
             None => txn.delete(key),
         }
         let is_in_use = former.as_ref().is_some_and(|former| former.counters.contains(id));

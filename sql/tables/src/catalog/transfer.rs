@@ -49,6 +49,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
     let there = Stored::decode(Prefix::MAIN, there)?;
     let restored = Stored::decode(Prefix::MAIN, restored)?.with_objects_at(at);
     let next_id = there.head.next_id.max(restored.head.next_id);
+    let dialect = restored.head.dialect;
     let mut writes = vec![main_head(Head { next_id, ..restored.head })];
     for (id, record) in restored.records {
         if let Some(adopted) = adopted(&record, at) {
@@ -56,7 +57,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
         }
     }
     for object in restored.objects.with_gap(at, now).iter() {
-        writes.push(write(object_key(Prefix::MAIN, object.id), object.encode()));
+        writes.push(write(object_key(Prefix::MAIN, object.id), object.encode(dialect)));
     }
     Ok(writes)
 }
@@ -121,8 +122,9 @@ fn moved(
         let record = Record::new(old.before.clone(), old.from, after).copy_of(&old);
         writes.push(write(record_key(prefix, id), record.encode()));
     }
-    let objects =
-        objects.iter().map(|object| write(object_key(prefix, object.id), object.encode()));
+    let objects = objects
+        .iter()
+        .map(|object| write(object_key(prefix, object.id), object.encode(head.dialect)));
     writes.extend(objects);
     writes
 }
@@ -148,7 +150,9 @@ pub(crate) fn settle(
     let now = rows.iter().map(|row| row.written).max().unwrap_or(at);
     let objects = objects.with_gap(at, now);
     let changed = objects.iter().filter(|object| written.by_id(object.id) != Some(object));
-    writes.extend(changed.map(|object| write(object_key(prefix, object.id), object.encode())));
+    writes.extend(
+        changed.map(|object| write(object_key(prefix, object.id), object.encode(head.dialect))),
+    );
     let later = written.iter().filter(|object| objects.by_id(object.id).is_none());
     writes.extend(later.map(|object| Write { key: object_key(prefix, object.id), value: None }));
     let is_dropped = is_dropped(&head, at);

@@ -64,12 +64,13 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalog::Dialect;
 
     #[test]
     fn a_stored_view_has_its_resolved_ids() {
         let row = include_str!("../../../../tests/levels/resolved/view.txt").trim_end().as_bytes();
-        let view = Object::decode(row).expect("it is whole");
+        let view = Object::decode(row, Dialect::GoogleSql).expect("it is whole");
         assert_eq!(view.resolved, Some([1, 2].into()));
-        assert_eq!(view.encode(), row);
+        assert_eq!(view.encode(Dialect::GoogleSql), row);
     }
 }

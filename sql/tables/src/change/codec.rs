@@ -1,8 +1,11 @@
 //! The stored form of a [`Change`], in the record of a batch.
 
-use super::statement::{Change, Clauses, ColumnDefinition, GrantOrRevoke, Granted};
+use super::edit::{Restatement, TableEdit};
+use super::statement::{Change, Clauses, ColumnDefinition, CreateObject, Expression};
+use super::statement::{GrantOrRevoke, Granted, NewObject, TableChange};
 use crate::catalog::stored::codec::{restore_tokens, stored_proto};
-use crate::catalog::{ElementKind, Privilege};
+use crate::catalog::stored::meaning::Conversion;
+use crate::catalog::{ElementKind, Privilege, ZoneSource};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A change without its spellings. One without further clauses has the JSON of level 4.
@@ -63,6 +66,89 @@ impl<'d> Deserialize<'d> for ColumnDefinition {
         let mut column = ColumnDefinition::deserialize(from)?;
         restore_tokens(&mut column.data_type, &mut column.proto);
         Ok(column)
+    }
+}
+
+/// An [`Expression`] whose zone is a mark in its text.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredExpression {
+    text: String,
+    columns: Vec<String>,
+}
+
+impl From<Expression> for StoredExpression {
+    fn from(Expression { text, zone, columns }: Expression) -> StoredExpression {
+        StoredExpression { text: zone.mark(text), columns }
+    }
+}
+
+impl From<StoredExpression> for Expression {
+    fn from(StoredExpression { text, columns }: StoredExpression) -> Expression {
+        let (text, zone) = ZoneSource::split(&text);
+        Expression { text, zone, columns }
+    }
+}
+
+impl From<Restatement> for (String, String) {
+    fn from(Restatement { old, new, zone }: Restatement) -> (String, String) {
+        (zone.mark(old), zone.mark(new))
+    }
+}
+
+impl From<(String, String)> for Restatement {
+    fn from((old, new): (String, String)) -> Restatement {
+        let (old, zone) = ZoneSource::split(&old);
+        Restatement { old, new: ZoneSource::split(&new).0, zone }
+    }
+}
+
+impl Conversion {
+    pub(crate) fn change(self, change: &mut Change) {
+        match change {
+            Change::CreateTable(table) => {
+                for column in &mut table.columns {
+                    self.column(column);
+                }
+                for check in &mut table.checks {
+                    self.text(&mut check.condition.text);
+                }
+            }
+            Change::AlterTable { change, .. } => self.table_change(change),
+            Change::CreateObject(CreateObject { kind: NewObject::View { query, .. }, .. }) => {
+                self.text(query);
+            }
+            Change::SetNumberedDefault { default, .. } => self.text(&mut default.text),
+            Change::CreateFunction { function, .. } => self.function(function),
+            Change::CreateGraph { graph, .. } => self.graph(graph),
+            _ => {}
+        }
+        if let Some(clauses) = change.clauses_mut() {
+            self.spellings(&mut clauses.spellings);
+            if let Some(shape) = &mut clauses.shape {
+                self.shape(shape);
+            }
+        }
+    }
+
+    fn table_change(self, change: &mut TableChange) {
+        match change {
+            TableChange::AddColumn { column, .. }
+            | TableChange::AlterColumn(column)
+            | TableChange::SetType(column) => self.column(column),
+            TableChange::SetDefault { default: Some(Expression { text, .. }), .. }
+            | TableChange::SetOnUpdate { on_update: Some(Expression { text, .. }), .. }
+            | TableChange::Edit(TableEdit::Materialize { query: text, .. }) => self.text(text),
+            TableChange::AddCheck(check) => self.text(&mut check.condition.text),
+            TableChange::IfExists(change) => self.table_change(change),
+            _ => {}
+        }
+    }
+
+    fn column(self, column: &mut ColumnDefinition) {
+        let ColumnDefinition { default, on_update, generated, .. } = column;
+        for expression in [default, on_update, generated].into_iter().flatten() {
+            self.text(&mut expression.text);
+        }
     }
 }
 

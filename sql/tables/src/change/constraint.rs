@@ -399,7 +399,7 @@ pub(super) fn formula(table: &Definition, expression: &Expression) -> Formula {
     let mut uses: Vec<u32> = names.filter_map(|name| Some(table.column_named(&name)?.id)).collect();
     uses.sort_unstable();
     uses.dedup();
-    Formula { text: expression.text.clone(), uses }
+    Formula { text: expression.text.clone(), zone: expression.zone.clone(), uses }
 }
 
 fn ids(table: &Definition, names: &[String]) -> Result<Vec<u32>> {

@@ -203,7 +203,7 @@ fn uses(
         let mut holders = Vec::from_iter(formula.uses.iter().copied().filter(is_typed));
         let other = target.map(|target| target.id).or(formula.uses.first().copied());
         holders.extend(other.filter(|_| holders.is_empty()));
-        for name in formulas.proto_names(&described, Text::new(&formula.text, target)) {
+        for name in formulas.proto_names(&described, Text::of(formula, target)) {
             let used = |&column| Use { column, name: format!(".{name}"), is_old };
             uses.extend(holders.iter().map(used));
         }

@@ -92,7 +92,7 @@ impl Draft<'_> {
             |id: u32| before.is_none_or(|old| old.checks.iter().all(|check| check.id != id));
         let checks = resolved.checks.iter_mut().filter(|check| is_new(check.id));
         for (column, formula) in generated.chain(checks.map(|check| (None, &mut check.formula))) {
-            let text = Text::new(&formula.text, column);
+            let text = Text::of(formula, column);
             let compiled = formulas.compile(self.time_zone(), &table.columns, &[text]);
             if let Some(used) = compiled.map_err(|error| in_table(error, table))?.used() {
                 formula.uses = used.iter().map(|position| table.columns[*position].id).collect();
@@ -225,7 +225,7 @@ fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
 fn explained(error: Error, formulas: &dyn Formulas, table: &Definition) -> Error {
     let failure = |column: &Column| {
         let default = column.default.as_ref().filter(|_| column.sequence.is_none())?;
-        let text = Text::new(&default.text, Some(column));
+        let text = Text::of(default, Some(column));
         let compiled = formulas.compile(None, &[], &[text]);
         let error = compiled.and_then(|compiled| compiled.evaluate(&[Vec::new()])).err()?;
         Some(in_default(column, error))

@@ -4,13 +4,14 @@
 
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
+use super::codec::StoredExpression;
 use super::edit::{ObjectEdit, SequenceOption, TableEdit};
 use crate::catalog::clauses::{Conduct, Shape};
 use crate::catalog::graph::Graph;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::stored::codec::is_default;
 use crate::catalog::vectors::Vectors;
-use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
+use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence, ZoneSource};
 use crate::error::{Error, Result};
 use crate::value::{Declared, Precision, Type, type_text};
 use serde::{Deserialize, Serialize};
@@ -344,12 +345,22 @@ pub enum NewObject {
 
 /// An expression in a declaration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredExpression", into = "StoredExpression")]
 pub struct Expression {
     /// The source text.
     pub text: String,
+    /// The time zone in which the expression is computed.
+    pub zone: ZoneSource,
     /// The columns that the expression refers to: `column`, `table.column`, or `column.member` for
     /// a JSON column.
     pub columns: Vec<String>,
+}
+
+impl Expression {
+    /// An expression in the time zone of its database. The binder finds its columns.
+    pub fn new(text: String) -> Expression {
+        Expression { text, ..Expression::default() }
+    }
 }
 
 /// A `CREATE TABLE` statement.

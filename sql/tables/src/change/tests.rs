@@ -326,7 +326,7 @@ fn a_dropped_parent_is_forgotten_after_its_children() {
 #[test]
 fn a_failed_check_undoes_the_default_of_its_own_statement_only() {
     let mut schema = Schema::new();
-    let text = |text: &str| Some(Expression { text: text.into(), columns: Vec::new() });
+    let text = |text: &str| Some(Expression::new(text.into()));
     let set =
         |to: &str| alter("t", TableChange::SetDefault { name: "c".into(), default: text(to) });
     let tighten = |data_type: Type| {

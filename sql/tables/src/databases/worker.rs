@@ -232,7 +232,13 @@ impl Databases {
         timeline.check_valid()?;
         let catalog = timeline.last();
         let jobs: Vec<String> = jobs::possible(catalog).iter().map(Job::id).collect();
-        let unfinished = batch::unfinished(&self.client, named.prefix, timeline.database()).await?;
+        let unfinished = batch::unfinished(
+            &self.client,
+            named.prefix,
+            timeline.database(),
+            timeline.last().dialect,
+        )
+        .await?;
         let batches: Vec<Key> = unfinished.iter().map(|batch| batch.key.clone()).collect();
         let must_release = jobs.is_empty() && batches.is_empty() && has_abandoned_indexes(catalog);
         if known.is_some() && catalog.is_dropped {

@@ -20,7 +20,6 @@ use std::fmt::Display;
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::catalog::Table;
-use tables::catalog::marked;
 use tables::change::Expression;
 use tables::{Code, Error};
 
@@ -48,7 +47,7 @@ pub(crate) fn declared(mut expr: Expr) -> Expression {
         keep_written_zone(part);
         ControlFlow::Continue(())
     });
-    Expression { columns: columns_of(&expr), text: text(expr) }
+    Expression { columns: columns_of(&expr), ..Expression::new(text(expr)) }
 }
 
 /// In a stored `CAST(time AT TIME ZONE zone AS DATE)`, the default time zone overrides the written
@@ -313,7 +312,7 @@ pub(crate) fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Opt
 /// Formats an expression so that it can be parsed again.
 fn text(mut expr: Expr) -> String {
     escape(&mut expr);
-    marked(expr.to_string())
+    expr.to_string()
 }
 
 /// Changes a tree so that its printed text parses to the same expression. It changes nothing else,

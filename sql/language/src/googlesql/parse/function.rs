@@ -14,7 +14,6 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
 use tables::Result;
-use tables::catalog::marked;
 use tables::catalog::{Function, Parameter};
 use tables::change::Change;
 
@@ -32,7 +31,7 @@ pub(super) fn create(parser: &mut Parser<'_>, or_replace: bool) -> Result<Ast> {
     }
     let StoredQuery { text: body, tables, names } = expression(parser)?;
     parser.expect_token(&Token::RParen).map_err(from_parser)?;
-    let function = Function { parameters, returns, body: marked(body), tables, names };
+    let function = Function { parameters, returns, body, tables, names };
     Ok(Change::CreateFunction { name, or_replace, if_not_exists, function }.into())
 }
 
@@ -52,7 +51,7 @@ fn parameters(parser: &mut Parser<'_>) -> Result<Vec<Parameter>> {
         let of = type_text(parser)?;
         let default =
             parser.parse_keyword(Keyword::DEFAULT).then(|| expression(parser)).transpose()?;
-        all.push(Parameter { name, of, default: default.map(|default| marked(default.text)) });
+        all.push(Parameter { name, of, default: default.map(|default| default.text) });
     }
     Ok(all)
 }

@@ -152,7 +152,7 @@ pub fn generated(text: &str) -> Result<Expr> {
 
 /// Parses an expression that a schema stores.
 pub(crate) fn stored(text: &str) -> Result<Expr> {
-    let mut expr = generated(&tables::catalog::meant(text))?;
+    let mut expr = generated(text)?;
     rewrite(&mut expr).map(|()| expr)
 }
 

@@ -8,7 +8,6 @@ use super::{expected, paths, query};
 use crate::syntax::Ast;
 use crate::syntax::SchemaCommand;
 use crate::syntax::dml::Name;
-use tables::catalog::marked;
 use tables::change::Change;
 
 use sqlparser::keywords::Keyword;
@@ -82,7 +81,7 @@ fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {
         let columns = Vec::from_iter(columns.iter().map(quoted)).join(", ");
         text = format!("SELECT * FROM ({text}) AS renamed ({columns})");
     }
-    Ok(NewObject::View { query: marked(text), is_definer, tables, names })
+    Ok(NewObject::View { query: text, is_definer, tables, names })
 }
 
 /// Parses the options of a new sequence, and returns whether it ascends. The forms are

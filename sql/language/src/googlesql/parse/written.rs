@@ -7,7 +7,6 @@ use super::spelling::is_blank;
 use super::{lexer, parser_for, tokens_of};
 use sqlparser::tokenizer::Token;
 use std::ops::Range;
-use tables::catalog::marked;
 use tables::catalog::{Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use tables::change::{Change, CreateObject, NewObject};
 
@@ -111,7 +110,7 @@ impl Source<'_> {
     fn last_expression(&self, start: usize) -> String {
         let end = self.parts.len().saturating_sub(1);
         let open = (start..end).find(|at| self.has(*at, &["("])).unwrap_or(end);
-        marked(self.text(open + 1, end).to_owned())
+        self.text(open + 1, end).to_owned()
     }
 
     fn restore_function(&self, function: &mut Function) {
@@ -124,7 +123,7 @@ impl Source<'_> {
             if let Some(default) = &mut parameter.default
                 && let Some(word) = (start..after).find(|at| self.is_default(*at))
             {
-                *default = marked(self.text(word + 1, after).to_owned());
+                *default = self.text(word + 1, after).to_owned();
             }
             start = after + 1;
         }
@@ -161,8 +160,7 @@ impl Source<'_> {
                 if self.has(after - 2, &["AS"]) {
                     let written = self.text(start, after - 2);
                     all.extend(
-                        stored(&format!("({written})"))
-                            .map(|own| (own, marked(written.to_owned()))),
+                        stored(&format!("({written})")).map(|own| (own, written.to_owned())),
                     );
                 }
                 start = after + 1;

@@ -7,7 +7,7 @@ use crate::postgres::{enum_type, texts};
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Column, Index, Numbering, Table};
 use tables::change::Expression;
-use tables::change::edit::{Restated, SequenceOption, TableEdit};
+use tables::change::edit::{Restatement, SequenceOption, TableEdit};
 use tables::change::{Change, ColumnDefinition, Element, TableChange};
 use tables::postgres::{BaseType, Declared, SqlState, quote_ident};
 use tables::{Error, Result, Type};
@@ -75,14 +75,17 @@ fn is_recoding(old: &Column, new: &ColumnDefinition) -> bool {
 }
 
 /// The texts of a table that `edit` changes.
-pub(super) fn restated(table: &Table, edit: impl Fn(&str) -> Result<String>) -> Result<Restated> {
-    let mut all = table
-        .definition()
-        .clone()
-        .texts_mut()
-        .map(|text| Ok((text.clone(), edit(text)?)))
-        .collect::<Result<Restated>>()?;
-    all.retain(|(old, new)| old != new);
+pub(super) fn restated(
+    table: &Table,
+    edit: impl Fn(&str) -> Result<String>,
+) -> Result<Vec<Restatement>> {
+    let mut all = Vec::new();
+    for (old, zone) in table.definition().clone().texts_mut() {
+        let new = edit(old)?;
+        if new != *old {
+            all.push(Restatement { old: old.clone(), new, zone: zone.clone() });
+        }
+    }
     Ok(all)
 }
 
@@ -151,7 +154,7 @@ impl Planner<'_> {
             }
             Alteration::AddConstraint(mut change, clauses) => {
                 if let TableChange::AddCheck(check) = &mut change {
-                    self.settle_rule(table.columns(), None, &mut check.condition.text)?;
+                    self.settle_rule(table.columns(), None, &mut check.condition)?;
                 }
                 self.push(Change::AlterTable { name: table.name().to_owned(), change, clauses })
             }
@@ -190,7 +193,7 @@ impl Planner<'_> {
                 let sequence = self.named_sequence(&sequence)?;
                 super::objects::qualify_sequence(&mut default, &sequence);
                 let target = exact(table, &column)?;
-                self.settle_rule(table.columns(), Some(target), &mut default.text)?;
+                self.settle_rule(table.columns(), Some(target), &mut default)?;
                 self.push(Change::SetNumberedDefault {
                     table: table.name().to_owned(),
                     column,
@@ -237,7 +240,7 @@ impl Planner<'_> {
                 self.free_default(table, name)?;
                 if let Some(default) = default {
                     let target = exact(table, name)?;
-                    self.settle_rule(table.columns(), Some(target), &mut default.text)?;
+                    self.settle_rule(table.columns(), Some(target), default)?;
                 }
             }
             TableChange::SetSequence { name, sequence } => {
@@ -354,6 +357,7 @@ impl Planner<'_> {
             && column.declared.is_some_and(|declared| declared.base.facts().category == 'S');
         let default = old.default.as_ref().filter(|_| leaves_enum).map(|default| Expression {
             text: texts::with_types(&default.text, |_| Some("text".into())),
+            zone: default.zone.clone(),
             columns: Vec::new(),
         });
         let set = |default| {

@@ -118,9 +118,8 @@ impl Planner<'_> {
             table.definition().next_column as usize + self.plan.changes.len()
         );
         let plain = type_of(table.columns(), &text)?.column(&name)?;
-        let text = super::meanings::with_level(text);
         let column = ColumnDefinition {
-            generated: Some(Expression { text, columns: Vec::new() }),
+            generated: Some(Expression::new(text)),
             is_stored: true,
             hidden: true,
             serves_index: true,

@@ -3,8 +3,8 @@
 //! | a statement has | the schema stores |
 //! |---|---|
 //! | a literal `timestamptz` without a zone | the literal with its offset |
-//! | `concat`, `array_cat` or the join of arrays, in strict mode | the name in the schema `spanner`, and a mark |
-//! | a default or a check that depends on the time zone | a mark, so that it uses the writer's zone |
+//! | `concat`, `array_cat` or the join of arrays, in strict mode | the name in the schema `spanner` |
+//! | a default or a check that depends on the time zone | [`ZoneSource::Writer`] |
 
 use super::Planner;
 use crate::postgres::bind::Findings;
@@ -13,8 +13,7 @@ use crate::postgres::texts;
 use scalar::postgres::text::{read, show};
 use scalar::{Context, Type, Zone};
 use tables::Result;
-use tables::catalog::{Column, Table};
-use tables::catalog::{has_mark_8, with_mark_8, without_mark_8};
+use tables::catalog::{Column, Table, ZoneSource};
 use tables::change::{ColumnDefinition, CreateIndex, Expression};
 use tables::postgres::SqlState;
 
@@ -23,15 +22,6 @@ type Examine<'e> = &'e dyn Fn(&str) -> Option<Findings>;
 /// What an expression knows of a column that the same statement declares.
 pub(super) fn outline(new: &ColumnDefinition) -> Column {
     Column { declared: new.declared, ..Column::new(0, &new.name, new.data_type, false) }
-}
-
-fn names_null_rule(text: &str) -> bool {
-    texts::portable(text) != text
-}
-
-/// Marks a text that earlier programs cannot compute.
-pub(super) fn with_level(text: String) -> String {
-    if names_null_rule(&text) { with_mark_8(&text, None) } else { text }
 }
 
 /// The text of a time, or of an array of times, with the offset in `zone`, if it has none.
@@ -73,15 +63,13 @@ impl Planner<'_> {
     }
 
     fn with_null_rule(&self, text: &str, examine: Examine<'_>) -> Result<String> {
-        let text = without_mark_8(text);
         if !self.is_strict() {
             return Ok(text.to_owned());
         }
         texts::with_null_rule(text, examine(text).is_some_and(|found| found.joins_arrays))
     }
 
-    /// Edits an expression of a table, and adds no mark. `may_follow` says whether it can get one
-    /// that makes it use the writer's zone.
+    /// Edits an expression of a table. `may_follow` says whether it can use the writer's zone.
     fn settle(
         &self,
         columns: &[Column],
@@ -93,9 +81,7 @@ impl Planner<'_> {
         let examine = |text: &str| Findings::of_expression(columns, target, text, zone);
         *text = self.with_null_rule(text, &examine)?;
         let findings = examine(text).unwrap_or_default();
-        if self.other_zone().is_some()
-            || may_follow && (findings.reads_zone || names_null_rule(text))
-        {
+        if self.other_zone().is_some() || may_follow && findings.reads_zone {
             *text = self.with_offsets(std::mem::take(text), &examine)?;
         }
         Ok(findings)
@@ -106,10 +92,10 @@ impl Planner<'_> {
         &self,
         columns: &[Column],
         target: Option<&Column>,
-        text: &mut String,
+        rule: &mut Expression,
     ) -> Result<()> {
-        if self.settle(columns, target, text, true)?.reads_zone || names_null_rule(text) {
-            *text = with_mark_8(text, self.other_zone());
+        if self.settle(columns, target, &mut rule.text, true)?.reads_zone {
+            rule.zone = ZoneSource::Writer { declared: self.other_zone().map(str::to_owned) };
         }
         Ok(())
     }
@@ -121,11 +107,10 @@ impl Planner<'_> {
     ) -> Result<()> {
         let target = outline(new);
         if let Some(default) = &mut new.default {
-            self.settle_rule(columns, Some(&target), &mut default.text)?;
+            self.settle_rule(columns, Some(&target), default)?;
         }
         if let Some(value) = &mut new.generated {
             let findings = self.settle(columns, Some(&target), &mut value.text, false)?;
-            value.text = with_level(std::mem::take(&mut value.text));
             if findings.reads_zone || findings.varies {
                 self.object_with("generation expression is not immutable");
             }
@@ -140,11 +125,13 @@ impl Planner<'_> {
         old: &Column,
         new: &ColumnDefinition,
     ) -> Result<Option<Expression>> {
-        let kept =
-            old.default.as_ref().filter(|of| old.sequence.is_none() && !has_mark_8(&of.text));
-        let Some(mut text) = kept.map(|default| default.text.clone()) else { return Ok(None) };
-        self.settle_rule(table.columns(), Some(&outline(new)), &mut text)?;
-        Ok(has_mark_8(&text).then_some(Expression { text, columns: Vec::new() }))
+        let Some(kept) = &old.default else { return Ok(None) };
+        if old.sequence.is_some() || kept.zone.follows_writer() {
+            return Ok(None);
+        }
+        let mut default = Expression::new(kept.text.clone());
+        self.settle_rule(table.columns(), Some(&outline(new)), &mut default)?;
+        Ok(default.zone.follows_writer().then_some(default))
     }
 
     /// An index that is not unique may depend on the time zone, because no query then reads it.
@@ -162,7 +149,7 @@ impl Planner<'_> {
 
     pub(super) fn settled_view(&self, view: &str, text: &str) -> Result<String> {
         let examine = |text: &str| Findings::of_view(self.catalog, view, text, self.zone.as_ref());
-        self.with_offsets(self.with_null_rule(text, &examine)?, &examine).map(with_level)
+        self.with_offsets(self.with_null_rule(text, &examine)?, &examine)
     }
 
     /// Notes an [objection](super::Plan::objection) to a stored value that a setting could change.

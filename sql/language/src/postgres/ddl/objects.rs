@@ -173,14 +173,9 @@ impl<'p> Planner<'p> {
         let literal = Dialect::Postgres.string(&tables::postgres::quote_path(to));
         for table in self.catalog.tables() {
             for column in table.columns().iter().filter(|column| column.sequence == Some(id)) {
-                let Some(text) = column
-                    .default
-                    .as_ref()
-                    .and_then(|default| with_sequence(&default.text, &literal))
-                else {
-                    continue;
-                };
-                let default = Expression { text, columns: Vec::new() };
+                let Some(old) = &column.default else { continue };
+                let Some(text) = with_sequence(&old.text, &literal) else { continue };
+                let default = Expression { zone: old.zone.clone(), ..Expression::new(text) };
                 self.push(Change::SetNumberedDefault {
                     table: table.name().to_owned(),
                     column: column.name.clone(),
@@ -241,7 +236,10 @@ impl<'p> Planner<'p> {
                     table.name(),
                     TableChange::SetDefault {
                         name: column.name.clone(),
-                        default: Some(Expression { text, columns: Vec::new() }),
+                        default: Some(Expression {
+                            zone: default.zone.clone(),
+                            ..Expression::new(text)
+                        }),
                     },
                 ));
             }

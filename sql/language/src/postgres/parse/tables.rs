@@ -508,7 +508,7 @@ pub(super) fn expression(expr: &Expr, text: String) -> Expression {
         }
         ControlFlow::<()>::Continue(())
     });
-    Expression { text, columns }
+    Expression { columns, ..Expression::new(text) }
 }
 
 fn add(table: &mut CreateTable, constraint: Constraint) -> Result<()> {

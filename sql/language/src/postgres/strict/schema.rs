@@ -132,7 +132,7 @@ impl Examiner<'_> {
         let is_computed = shape.predicate.is_some() && index.not_null.is_empty();
         refuse_if(is_computed, "this condition of an index", "write IS NOT NULL for its columns")?;
         for text in shape.parts.into_iter().filter_map(|part| part.expression) {
-            self.expression(&Expression { text, columns: Vec::new() })?;
+            self.expression(&Expression::new(text))?;
         }
         let table = self.catalog.find(&index.table);
         let column = |(name, _): &(String, bool)| table?.definition().column_named(name)?.declared;

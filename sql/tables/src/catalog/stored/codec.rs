@@ -1,6 +1,6 @@
 //! Where the JSON of a catalog row differs from its type.
 
-use crate::catalog::Column;
+use crate::catalog::{Column, Formula, ZoneSource};
 use crate::value::{Element, Type};
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -48,5 +48,26 @@ impl<'d> Deserialize<'d> for Column {
             former.data_type = column.data_type;
         }
         Ok(column)
+    }
+}
+
+/// A [`Formula`] whose zone is a mark in its text.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StoredFormula {
+    text: String,
+    #[serde(default, skip_serializing_if = "is_default")]
+    uses: Vec<u32>,
+}
+
+impl From<Formula> for StoredFormula {
+    fn from(Formula { text, zone, uses }: Formula) -> StoredFormula {
+        StoredFormula { text: zone.mark(text), uses }
+    }
+}
+
+impl From<StoredFormula> for Formula {
+    fn from(StoredFormula { text, uses }: StoredFormula) -> Formula {
+        let (text, zone) = ZoneSource::split(&text);
+        Formula { text, zone, uses }
     }
 }

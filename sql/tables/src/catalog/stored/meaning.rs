@@ -1,67 +1,89 @@
-//! Keeps the meaning of the GoogleSQL that a schema stores.
+//! Keeps the meaning of the SQL texts that a schema stores.
 //!
-//! These spellings mean something else in a text from before level 7:
+//! These spellings of GoogleSQL mean something else in a text from before level 7:
 //!
 //! | stored without a mark | means what a statement writes as |
 //! |---|---|
 //! | `x::DATE`, `x::BOOL` | `x::PLAIN_DATE`, `x::PLAIN_BOOL` |
 //! | `x + INTERVAL 9 HOUR` | `x + INTERVAL (9) HOUR` |
-//! | `CAST(x AS JSON)` | `CAST(x AS JSONB)`, which reads a text |
+//! | `CAST(x AS JSON)` | `CAST(x AS JSONB)`, which parses a string |
 //!
-//! A new text with one of them begins with a mark. The binder and the printer get each stored text
-//! through [`meant`], so neither knows of levels.
-//!
-//! PostgreSQL's dialect has its own mark, [`with_mark_8`].
+//! A later text with one of them is stored behind a comment, which marks it. In PostgreSQL's dialect,
+//! another such comment stores the [`ZoneSource`] of an expression. Decoding removes the marks and
+//! converts the old spellings, so neither the binder nor the printer knows of levels.
 
 use crate::Type;
+use crate::catalog::{Dialect, Spellings, ZoneSource};
 use std::borrow::Cow;
 use std::ops::Range;
 
-const MARK: &str = "/* level 7 */ ";
+const MARK_7: &str = "/* level 7 */ ";
 const MARK_8: &str = "/* level 8 ";
-
-/// Marks a text in PostgreSQL's dialect that needs level 8. A default or a check with this mark uses
-/// the time zone of the connection that writes a row. Without it, they use that of the database.
-///
-/// Rows that exist already get `zone`, which is that of the declaration, or else the database's.
-pub fn with_mark_8(text: &str, zone: Option<&str>) -> String {
-    let zone = zone.filter(|name| !name.contains('*')).map(|name| format!("in {name} "));
-    format!("{MARK_8}{}*/ {}", zone.unwrap_or_default(), without_mark_8(text))
-}
-
-/// Whether a stored text comes from [`with_mark_8`].
-pub fn has_mark_8(stored: &str) -> bool {
-    split_mark_8(stored).is_some()
-}
-
-/// The zone that [`with_mark_8`] was given.
-pub fn zone_of_mark_8(stored: &str) -> Option<&str> {
-    Some(split_mark_8(stored)?.0.strip_prefix("in ")?.trim_end())
-}
-
-/// A stored text in PostgreSQL's dialect, as dumps and system tables show it.
-pub fn without_mark_8(stored: &str) -> &str {
-    split_mark_8(stored).map_or(stored, |(_, text)| text)
-}
-
-fn split_mark_8(stored: &str) -> Option<(&str, &str)> {
-    stored.strip_prefix(MARK_8)?.split_once("*/ ")
-}
 
 /// The names of types for which `::` reads only GoogleSQL's notation.
 pub const PLAIN_TYPES: [(&str, Type); 2] = [("PLAIN_DATE", Type::Date), ("PLAIN_BOOL", Type::Bool)];
 
-/// Converts a part of a statement to the text that a schema stores.
-pub fn marked(text: String) -> String {
-    let tokens = Tokens::of(&text);
-    let needs_mark = |at| tokens.earlier_meaning(at).is_some() || tokens.is_plain_type(at);
-    if (0..tokens.ranges.len()).any(needs_mark) { format!("{MARK}{text}") } else { text }
+/// Converts the texts of a database from their stored form, or to it.
+#[derive(Clone, Copy)]
+pub(crate) enum Conversion {
+    Decode(Dialect),
+    Encode(Dialect),
+}
+
+impl Conversion {
+    pub(crate) fn text(self, text: &mut String) {
+        *text = match self {
+            Conversion::Decode(Dialect::GoogleSql) => meant(text).into_owned(),
+            // 0.1.6 also marks some views, which have no zone of their own.
+            Conversion::Decode(Dialect::Postgres) => ZoneSource::split(text).0,
+            Conversion::Encode(Dialect::GoogleSql) if needs_mark(text) => format!("{MARK_7}{text}"),
+            Conversion::Encode(_) => return,
+        }
+    }
+
+    /// An author's text has no mark. It has the meaning of the stored text that is its key.
+    pub(crate) fn spellings(self, spellings: &mut Spellings) {
+        let is_decoded = matches!(self, Conversion::Decode(Dialect::GoogleSql));
+        for (mut key, mut written) in std::mem::take(spellings) {
+            if is_decoded && !key.starts_with(MARK_7) {
+                self.text(&mut written);
+            }
+            self.text(&mut key);
+            spellings.insert(key, written);
+        }
+    }
+}
+
+impl ZoneSource {
+    /// Returns the stored text of an expression with this zone.
+    pub(crate) fn mark(&self, text: String) -> String {
+        let ZoneSource::Writer { declared } = self else { return text };
+        // An asterisk could end the comment.
+        match declared.as_ref().filter(|name| !name.contains('*')) {
+            Some(name) => format!("{MARK_8}in {name} */ {text}"),
+            None => format!("{MARK_8}*/ {text}"),
+        }
+    }
+
+    /// The inverse of [`mark`](Self::mark).
+    pub(crate) fn split(stored: &str) -> (String, ZoneSource) {
+        let parts = stored.strip_prefix(MARK_8).and_then(|rest| rest.split_once("*/ "));
+        let Some((mark, text)) = parts else { return (stored.to_owned(), ZoneSource::Database) };
+        let declared = mark.strip_prefix("in ").map(|name| name.trim_end().to_owned());
+        (text.to_owned(), ZoneSource::Writer { declared })
+    }
+}
+
+fn needs_mark(text: &str) -> bool {
+    let tokens = Tokens::of(text);
+    let has_changed = |at| tokens.earlier_meaning(at).is_some() || tokens.is_plain_type(at);
+    (0..tokens.ranges.len()).any(has_changed)
 }
 
 /// Converts a stored text to the part of a statement that has its meaning.
-pub fn meant(stored: &str) -> Cow<'_, str> {
-    if is_marked(stored) {
-        return unmarked(stored).into();
+fn meant(stored: &str) -> Cow<'_, str> {
+    if let Some(text) = stored.strip_prefix(MARK_7) {
+        return text.into();
     }
     let tokens = Tokens::of(stored);
     let (mut text, mut end) = (String::new(), 0);
@@ -72,22 +94,10 @@ pub fn meant(stored: &str) -> Cow<'_, str> {
     if end == 0 { stored.into() } else { (text + &stored[end..]).into() }
 }
 
-/// Like [`meant`], for the text that the author of `stored` wrote.
-pub(crate) fn meant_by<'t>(written: &'t str, stored: &str) -> Cow<'t, str> {
-    if is_marked(stored) { unmarked(written).into() } else { meant(written) }
-}
-
-/// Whether a new text repeats a stored one: as its author wrote it, or as a dump does.
-pub(crate) fn repeats(new: &str, stored: &str) -> bool {
-    unmarked(new) == unmarked(stored) || meant(new) == meant(stored)
-}
-
-pub(crate) fn is_marked(stored: &str) -> bool {
-    stored.starts_with(MARK)
-}
-
-fn unmarked(stored: &str) -> &str {
-    stored.strip_prefix(MARK).unwrap_or(stored)
+/// Whether a statement's text repeats one of the catalog: as a dump shows it, or as its author wrote
+/// it before level 7.
+pub(crate) fn repeats(new: &str, existing: &str) -> bool {
+    new == existing || meant(new) == existing
 }
 
 /// Whether the unit of an interval is shorter than a day.
@@ -218,6 +228,12 @@ fn next(text: &str) -> (usize, bool) {
 mod tests {
     use super::*;
 
+    fn encoded(text: &str, dialect: Dialect) -> String {
+        let mut text = text.to_owned();
+        Conversion::Encode(dialect).text(&mut text);
+        text
+    }
+
     #[test]
     fn a_text_means_what_it_meant_when_it_was_stored() {
         for (text, earlier) in [
@@ -233,8 +249,9 @@ mod tests {
         ] {
             assert_eq!(meant(text), earlier);
             for new in [text, earlier] {
-                assert_eq!(meant(&marked(new.to_owned())), new);
-                assert!(repeats(&marked(new.to_owned()), text));
+                assert_eq!(meant(&encoded(new, Dialect::GoogleSql)), new);
+                assert!(repeats(new, earlier));
+                assert_eq!(encoded(new, Dialect::Postgres), new);
             }
         }
     }
@@ -247,7 +264,7 @@ mod tests {
             "TIMESTAMP_ADD(t, INTERVAL 9 HOUR) - t",
             "a::date[]",
         ] {
-            assert_eq!((&marked(text.to_owned())[..], &meant(text)[..]), (text, text));
+            assert_eq!((&encoded(text, Dialect::GoogleSql)[..], &meant(text)[..]), (text, text));
         }
     }
 }

@@ -7,4 +7,5 @@ pub(crate) mod codec;
 pub(crate) mod meaning;
 pub(super) mod object;
 pub(crate) mod repair;
+mod texts;
 pub mod v1;

@@ -10,13 +10,19 @@ mod tables;
 pub(super) use objects::check_enums_differ;
 
 use super::{Change, ColumnDefinition, NewUnique, TableChange};
-use crate::catalog::Numbering;
 use crate::catalog::clauses::Deferral;
+use crate::catalog::{Numbering, ZoneSource};
 use crate::value::BaseType;
 use serde::{Deserialize, Serialize};
 
-/// Stored expressions, each with the text that it has after a rename (G32).
-pub type Restated = Vec<(String, String)>;
+/// An expression of a table, and the text that it has after a rename (G32).
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "(String, String)", into = "(String, String)")]
+pub struct Restatement {
+    pub old: String,
+    pub new: String,
+    pub zone: ZoneSource,
+}
 
 /// A change of one table.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -24,7 +30,7 @@ pub enum TableEdit {
     RenameColumn {
         name: String,
         to: String,
-        texts: Restated,
+        texts: Vec<Restatement>,
     },
     /// Renames a constraint or an index.
     RenamePart {
@@ -87,7 +93,7 @@ pub enum Part {
 pub enum ObjectEdit {
     Rename {
         to: String,
-        texts: Restated,
+        texts: Vec<Restatement>,
     },
     Comment(Option<String>),
     Sequence(Vec<SequenceOption>),

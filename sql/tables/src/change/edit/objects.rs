@@ -1,7 +1,7 @@
 //! Renames of objects, their comments, and enums (G41).
 
 use super::tables::restate;
-use super::{ObjectEdit, Restated, SequenceOption};
+use super::{ObjectEdit, Restatement, SequenceOption};
 use crate::catalog::{Column, Definition, Dialect, Object, ObjectKind};
 use crate::change::Draft;
 use crate::error::{Result, SqlState};
@@ -98,7 +98,7 @@ impl Draft<'_> {
     }
 
     /// Stores an object. If it is a type, its columns get the new version.
-    fn amend_with_columns(&mut self, object: Object, texts: &Restated) {
+    fn amend_with_columns(&mut self, object: Object, texts: &[Restatement]) {
         for mut table in self.tables_with_type(object.id) {
             table
                 .columns

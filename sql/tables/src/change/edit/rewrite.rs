@@ -111,8 +111,7 @@ impl Draft<'_> {
         }
         // Such a check has judged each row in the time zone of its writer.
         let judged = table.checks.iter().filter(|check| {
-            crate::catalog::stored::meaning::has_mark_8(&check.formula.text)
-                && !check.formula.uses.contains(&id)
+            check.formula.zone.follows_writer() && !check.formula.uses.contains(&id)
         });
         let judged = Vec::from_iter(judged.map(|check| check.id));
         self.check_again(table, |check| !judged.contains(&check))?;

@@ -1,6 +1,6 @@
 //! Renames, comments, and changes of existing constraints.
 
-use super::{Part, Restated, TableEdit};
+use super::{Part, Restatement, TableEdit};
 use crate::catalog::clauses::{Commented, Conduct, Deferral, Materialized, in_schema_of};
 use crate::catalog::{Definition, Dialect, Object, ObjectKind, Phase, View};
 use crate::change::alter::column;
@@ -172,9 +172,9 @@ impl Draft<'_> {
     }
 }
 
-pub(super) fn restate(table: &mut Definition, texts: &Restated) {
-    for text in table.texts_mut() {
-        if let Some((_, new)) = texts.iter().find(|(old, _)| old == text) {
+pub(super) fn restate(table: &mut Definition, texts: &[Restatement]) {
+    for (text, _) in table.texts_mut() {
+        if let Some(Restatement { new, .. }) = texts.iter().find(|edit| edit.old == *text) {
             text.clone_from(new);
         }
     }
