@@ -22,6 +22,7 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use parking_lot::Mutex;
+use sim::Trace;
 use sim::options::Options;
 use sim::program::{Port, ProgramWorld};
 use sim::world::World;
@@ -65,7 +66,7 @@ impl Builder {
             universe: self,
             seed,
             time_limit: TIME_LIMIT_DEFAULT,
-            is_traced: false,
+            trace: Trace::Off,
             options: None,
             sizes: Sizes::REAL,
         }
@@ -80,7 +81,7 @@ pub struct Simulation {
     universe: Builder,
     seed: u64,
     time_limit: Duration,
-    is_traced: bool,
+    trace: Trace,
     options: Option<Options>,
     sizes: Sizes,
 }
@@ -182,9 +183,7 @@ impl Simulation {
         let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
         let mut world = world.map_err(OpenError::Invalid)?;
         world.set_sizes(self.sizes);
-        if self.is_traced {
-            world.print_trace();
-        }
+        world.set_trace(self.trace);
         Ok(Processes {
             world: Arc::new(Mutex::new(world)),
             seed: self.seed,
@@ -196,9 +195,9 @@ impl Simulation {
 
 #[doc(hidden)]
 impl Simulation {
-    /// Chooses whether the run prints one line for each event.
-    pub fn traced(self, is_traced: bool) -> Simulation {
-        Simulation { is_traced, ..self }
+    /// Chooses which events the run prints.
+    pub fn traced(self, trace: Trace) -> Simulation {
+        Simulation { trace, ..self }
     }
 
     /// Chooses the servers and their delays, in place of the builder's settings.

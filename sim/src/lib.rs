@@ -18,7 +18,7 @@
 //!                        └─ after every event: visibility, leases, agreement, clock bounds
 //! ```
 //!
-//! - [`scenario`]: the named scenarios, and how one is run. `terms`: those for reads with terms.
+//! - [`scenario`]: the named scenarios, and how one is run.
 //! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
 //! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
 //!   links. [`lines`]: link bandwidth. `mishaps`: single faults on demand.
@@ -96,7 +96,7 @@ mod step_checks;
 mod subjects;
 mod surroundings;
 pub mod tally;
-pub mod terms;
+mod terms;
 #[cfg(not(target_family = "wasm"))]
 pub mod timekeeping;
 pub mod trace;
@@ -122,5 +122,5 @@ pub use shrink::shrink;
 pub use surroundings::Party;
 pub use surroundings::Replicas;
 pub use surroundings::Surroundings;
-pub use trace::only_transaction;
+pub use trace::Trace;
 pub use workloads::mortal::Death;

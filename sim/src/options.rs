@@ -155,7 +155,7 @@ fn pick<T: Copy>(rng: &mut SeededRng, of: &[T]) -> T {
 
 impl Options {
     /// Draws a run's options from its seeded random stream.
-    pub fn draw(scenario: Scenario, rng: &mut SeededRng) -> Options {
+    pub(crate) fn draw(scenario: Scenario, rng: &mut SeededRng) -> Options {
         let mut options = Options::bank(rng);
         options.scenario = scenario;
         if scenario != Scenario::Bank {

@@ -94,7 +94,7 @@ const fn alone(detector: Detector) -> Detector {
     Detector { alone: true, ..detector }
 }
 
-/// The detectors of the faults of [`Suite::Kernel`].
+/// The detectors of the faults of [`Suite::Kernel`] and [`Suite::Terms`].
 pub const DETECTORS: &[Detector] = &[
     alone(detector(txn::plants::APPEND_UNLOCKED, Scenario::Events, "events")),
     detector(txn::plants::ABSENT_UNREAD, Scenario::Schema, "index_equals_table"),
@@ -140,6 +140,28 @@ pub const DETECTORS: &[Detector] = &[
     detector(txn::plants::STAMP_OF_PREPARE, Scenario::ListAppend, "stamps"),
     detector(tables::plants::CLEAR_IN_USE, Scenario::Databases, "foreign_rows"),
     detector(tables::plants::CLEARED_TOO_EARLY, Scenario::Schema, "nothing_left"),
+    alone(detector(spanserver::plants::BACKWARD_RESUME_INCLUSIVE, Scenario::Moving, "snapshot")),
+    alone(detector(txn::plants::LATER_RANGE_UNCHECKED, Scenario::Moving, "snapshot")),
+    alone(detector(txn::plants::PROBE_RETURNED, Scenario::Moving, "history")),
+    alone(detector(txn::plants::IDLE_KEEPS_LOCKS, Scenario::Yielding, "progress")),
+    alone(detector(txn::plants::CANCEL_ASSUMED, Scenario::Yielding, "snapshot")),
+    alone(detector(txn::plants::NEWER_ROW_ACCEPTED, Scenario::Yielding, "history")),
+    alone(detector(txn::plants::KEYS_NOT_VALIDATED, Scenario::Validating, "snapshot")),
+    alone(detector(txn::plants::RANGES_NOT_VALIDATED, Scenario::Validating, "snapshot")),
+    alone(detector(spanserver::plants::REFUSED_RUN_LOST, Scenario::Loading, "agreement")),
+    alone(detector(spanserver::plants::APPLIED_BEFORE_LOAD, Scenario::Loading, "agreement")),
+    alone(detector(spanserver::plants::SPAN_NOT_PATCHED, Scenario::Moving, "history")),
+    alone(detector(txn::plants::DIRECT_READ_MAKES_NO_PROMISE, Scenario::Hashed, "snapshot")),
+    alone(detector(txn::plants::WALKS_ALL, Scenario::Steady, "steps")),
+    alone(detector(txn::plants::ESCALATION_SKIPS_CONFLICTS, Scenario::Moving, "history")),
+    alone(detector(txn::plants::WAIT_OUTLIVES_CALLER, Scenario::Steady, "history")),
+    alone(detector(txn::plants::STAGE_VISIBLE, Scenario::Steady, "visibility")),
+    alone(detector(txn::plants::PORTION_MISSING, Scenario::Steady, "atomicity")),
+    alone(detector(txn::plants::READ_BEFORE_UNSTAGE, Scenario::Steady, "snapshot")),
+    alone(detector(txn::plants::GRANT_BEFORE_UNSTAGE, Scenario::Steady, "history")),
+    alone(detector(txn::plants::CLEAR_BEFORE_HORIZON, Scenario::Steady, "pins")),
+    alone(detector(txn::plants::STAGE_AT_ONCE, Scenario::Steady, "progress")),
+    alone(detector(SENT_BEFORE_SYNC, Scenario::Hashed, "durability")),
 ];
 
 #[cfg(test)]
@@ -148,7 +170,7 @@ mod tests {
 
     #[test]
     fn every_plant_has_a_control() {
-        for fault in of(Suite::Kernel) {
+        for fault in of(Suite::Kernel).chain(of(Suite::Terms)) {
             let detectors = DETECTORS.iter().filter(|detector| detector.fault == fault);
             assert_eq!(detectors.count(), 1, "{}", fault.name());
         }

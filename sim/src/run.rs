@@ -4,6 +4,7 @@ use crate::history::Violation;
 use crate::operator::Done;
 use crate::scenario::{self, Report, Scenario};
 use crate::tally::{FaultCount, Tally};
+use crate::trace::Trace;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -39,6 +40,7 @@ impl Summary {
             leader_changes,
             snapshots_installed,
             follower_reads,
+            traced_lines,
             faults,
             points,
         } = report.tally;
@@ -49,6 +51,7 @@ impl Summary {
         sum.leader_changes += leader_changes;
         sum.snapshots_installed += snapshots_installed;
         sum.follower_reads += follower_reads;
+        sum.traced_lines += traced_lines;
         sum.faults.merge(&faults);
         sum.points.merge(&points);
         self.operator.add(&report.operator);
@@ -67,7 +70,7 @@ impl Summary {
 ///
 /// # Errors
 /// The first violation.
-pub fn one(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn one(scenario: Scenario, seed: u64, trace: Trace) -> Result<Report, Violation> {
     guarded(|| scenario::run(scenario, seed, trace))
 }
 
@@ -111,7 +114,7 @@ pub fn many(
     violations_max: usize,
     on_progress: &(dyn Fn(u64, Option<&Violation>) -> bool + Sync),
 ) -> Summary {
-    many_of(&|seed| one(scenario, seed, false), seeds, threads, violations_max, on_progress)
+    many_of(&|seed| one(scenario, seed, Trace::Off), seeds, threads, violations_max, on_progress)
 }
 
 /// Like [`many`], for a scenario of another crate. `run` runs one seed.
@@ -165,14 +168,14 @@ mod tests {
     #[test]
     fn seeds_that_once_failed_hold() {
         for (scenario, seed) in [(Scenario::Membership, 2932), (Scenario::Membership, 4392)] {
-            assert_eq!(one(scenario, seed, false).map(|_| ()), Ok(()), "{scenario} {seed}");
+            assert_eq!(one(scenario, seed, Trace::Off).map(|_| ()), Ok(()), "{scenario} {seed}");
         }
     }
 
     #[test]
     fn equal_seeds_have_equal_traces() {
-        for scenario in Scenario::ALL {
-            let run = || one(scenario, 3, false).map(|run| (run.trace_hash, run.tally.events));
+        for scenario in Scenario::ALL.into_iter().filter(|scenario| !scenario.has_terms()) {
+            let run = || one(scenario, 3, Trace::Off).map(|run| (run.trace_hash, run.tally.events));
             assert_eq!(run().unwrap(), run().unwrap(), "{scenario}");
         }
     }
@@ -180,7 +183,7 @@ mod tests {
     #[test]
     fn traces_repeat_and_differ_with_many_seeds() {
         for scenario in Scenario::ALL {
-            let run = |seed| one(scenario, seed, false).unwrap();
+            let run = |seed| one(scenario, seed, Trace::Off).unwrap();
             let [first, second] = [3, 4].map(|seed| {
                 let (a, b) = (run(seed), run(seed));
                 assert_eq!((a.trace_hash, a.tally.events), (b.trace_hash, b.tally.events));

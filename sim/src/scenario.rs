@@ -11,6 +11,8 @@ use crate::options::{Lasting, Options};
 use crate::plants;
 use crate::schema;
 use crate::tally::Tally;
+use crate::terms;
+use crate::trace::Trace;
 use crate::upgrade::Upgrade;
 use crate::workloads::{self, History, Kind, Worker, Workload, settling};
 use crate::world::{World, stream};
@@ -72,11 +74,25 @@ pub enum Scenario {
     Events,
     /// Like `ListAppend`, but the nodes are upgraded to newer programs one at a time.
     Upgrade,
+    /// Clients read ranges page by page. Keys are spread by hash, so every group has rows of a range.
+    Hashed,
+    /// Like `Hashed`, but key ranges move between groups.
+    Moving,
+    /// Clients leave transactions idle, cancel commits, and use snapshot isolation.
+    Yielding,
+    /// Optimistic transactions run beside locking ones.
+    Validating,
+    /// Like `Moving`, and servers load versions in parts, as they do for large commits.
+    Loading,
+    /// Transactions of a hundred portions run among faults and moves.
+    Size,
+    /// Like `Size` without faults, so no leader may change. Clients reach one node only through relays.
+    Steady,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 21] = [
+    pub const ALL: [Scenario; 28] = [
         Scenario::Bank,
         Scenario::Paxos,
         Scenario::Membership,
@@ -98,6 +114,13 @@ impl Scenario {
         Scenario::References,
         Scenario::Events,
         Scenario::Upgrade,
+        Scenario::Hashed,
+        Scenario::Moving,
+        Scenario::Yielding,
+        Scenario::Validating,
+        Scenario::Loading,
+        Scenario::Size,
+        Scenario::Steady,
     ];
 
     /// The scenario's name on the command line.
@@ -124,6 +147,13 @@ impl Scenario {
             Scenario::References => "references",
             Scenario::Events => "events",
             Scenario::Upgrade => "upgrade",
+            Scenario::Hashed => "hashed",
+            Scenario::Moving => "moving",
+            Scenario::Yielding => "yielding",
+            Scenario::Validating => "validating",
+            Scenario::Loading => "loading",
+            Scenario::Size => "size",
+            Scenario::Steady => "steady",
         }
     }
 
@@ -149,7 +179,14 @@ impl Scenario {
                 Kind::Tables
             }
             Scenario::Gc => Kind::Pinned,
+            _ => unreachable!("`terms` chooses the workload of {self}"),
         }
+    }
+
+    /// Whether the scenario exercises the terms of requests (X14), under the faults of another one.
+    pub fn has_terms(self) -> bool {
+        use Scenario::{Hashed, Loading, Moving, Size, Steady, Validating, Yielding};
+        matches!(self, Hashed | Moving | Yielding | Validating | Loading | Size | Steady)
     }
 
     /// Whether the scenario has several groups with changing leaders and members.
@@ -193,14 +230,19 @@ pub struct Report {
 
 /// The options that [`run`] draws from a seed.
 pub fn options(scenario: Scenario, seed: u64) -> Options {
-    Options::draw(scenario, &mut stream(seed, 1))
+    let rng = &mut stream(seed, 1);
+    match scenario {
+        Scenario::Size | Scenario::Steady => terms::large_options(scenario, seed, rng),
+        _ if scenario.has_terms() => terms::options(scenario, rng),
+        _ => Options::draw(scenario, rng),
+    }
 }
 
 /// Runs one seed.
 ///
 /// # Errors
 /// The first violation.
-pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn run(scenario: Scenario, seed: u64, trace: Trace) -> Result<Report, Violation> {
     run_with(options(scenario, seed), seed, trace)
 }
 
@@ -208,19 +250,23 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
 ///
 /// # Errors
 /// The first violation.
-pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn run_with(options: Options, seed: u64, trace: Trace) -> Result<Report, Violation> {
     let scenario = options.scenario;
-    if trace {
+    if trace.is_on() {
         println!("seed {seed}: {options}");
     }
-    let mut world = World::new(seed, options.clone(), trace);
-    world.shrink_by_seed(seed);
+    let mut world = World::new(seed, options.clone());
+    world.set_trace(trace);
+    world.listen_to(plants::only(scenario));
+    match scenario {
+        Scenario::Size | Scenario::Steady => return terms::run_large(&mut world, seed),
+        _ if scenario.has_terms() => return terms::run(&mut world, seed),
+        _ => world.shrink_by_seed(seed),
+    }
     if scenario.workload() == Kind::Tables {
         return schema::run_in(&mut world, scenario, seed, options);
     }
-    let workload = workloads::of(&options);
-    world.listen_to(plants::only(scenario));
-    play(&mut world, seed, workload)
+    play(&mut world, seed, workloads::of(&options))
 }
 
 /// Runs a workload in a new world, through all phases of the world's scenario.
@@ -238,7 +284,8 @@ pub(crate) fn play(
 
     // One client opens the accounts, and the other clients start once they are open. In the bank
     // scenario, faults occur even while the accounts are being opened.
-    if scenario == Scenario::Bank {
+    let is_plain = matches!(scenario, Scenario::Bank | Scenario::Steady);
+    if is_plain {
         world.begin_faults();
     }
     let opening = settling::open(workers.remove(0), workload.clone(), world.asked());
@@ -247,7 +294,7 @@ pub(crate) fn play(
         world.heal()?;
         bounds.finished(world.run(bounds.finish_us)?, "to open the accounts")?;
     }
-    if scenario != Scenario::Bank {
+    if !is_plain {
         world.begin_faults();
     }
     let desk = Desk::default();
@@ -255,7 +302,7 @@ pub(crate) fn play(
     if scenario == Scenario::Placement {
         let driver = Driver::new(world, seed, desk.clone(), done.clone());
         world.spawn(driver.work().boxed());
-    } else if scenario != Scenario::Bank {
+    } else if !is_plain {
         let keys = workload.opening().into_iter().map(|(key, _)| key).collect();
         let operator = Operator::new(world, seed, keys, desk.clone(), done.clone());
         world.spawn(operator.work().boxed());

@@ -41,7 +41,7 @@ impl Stage {
         clocks: &[Skew],
         leaders: &[NodeId],
     ) -> Result<Stage, Violation> {
-        let mut world = World::new(seed, options, false);
+        let mut world = World::new(seed, options);
         world.allow_events(u64::MAX);
         for (node, skew) in world.nodes().into_iter().zip(clocks) {
             world.skew(node).set(|now| *now = *skew);

@@ -161,6 +161,8 @@ pub struct Tally {
     pub snapshots_installed: u64,
     /// Snapshot reads that were answered by a follower.
     pub follower_reads: u64,
+    /// Lines of the trace that were printed.
+    pub traced_lines: u64,
     /// Injected faults.
     pub faults: FaultCount,
     /// How often leaders were disturbed at each point in a commit.

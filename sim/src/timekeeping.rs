@@ -223,7 +223,7 @@ mod tests {
             delay_ns: 1_000_000,
             oscillators: vec![Drift::Linear { offset_ns: 0, rate_ppm, since_ns }; 3],
         };
-        let mut world = World::new(7, Options::quiet(), false);
+        let mut world = World::new(7, Options::quiet());
         world.keep_time(masters, &how);
         world
     }

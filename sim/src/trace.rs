@@ -1,45 +1,37 @@
 //! The `--trace` notation, with one line per event.
 
-use crate::subjects::Subjects;
 use paxos::{Accept, Accepted, Entry, Gap, Message as M, Payload, Prepare, SnapshotId};
 use proto::TxnId;
 use proto::operation::{Call, Commit, Operation, Read, Writes};
 use proto::request::ReadAt;
 use spanserver::{Beat, BeatTaken, Message};
-use std::cell::Cell;
 use std::fmt::Write;
 
-thread_local! {
-    /// The transaction to trace, and whether a line of it was printed. It is no argument, because
-    /// each kind of scenario creates its worlds in its own way.
-    static ONLY: Cell<Option<(TxnId, bool)>> = const { Cell::new(None) };
+/// Which events a run prints.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Trace {
+    /// None.
+    #[default]
+    Off,
+    /// All.
+    All,
+    /// The requests, answers, log entries and two-phase commit of one transaction.
+    Transaction(TxnId),
 }
 
-/// Calls `run`. The worlds that it creates print only the lines of `txn` in their trace: its
-/// requests, answers, log entries and two-phase commit. Also returns whether there was such a line.
-pub fn only_transaction<T>(txn: TxnId, run: impl FnOnce() -> T) -> (T, bool) {
-    ONLY.set(Some((txn, false)));
-    let result = run();
-    (result, ONLY.take() == Some((txn, true)))
-}
-
-/// Selects the lines of one transaction.
-pub(crate) struct Filter {
-    txn: TxnId,
-    pub subjects: Subjects,
-}
-
-impl Filter {
-    pub fn of_this_thread() -> Option<Filter> {
-        ONLY.get().map(|(txn, _)| Filter { txn, subjects: Subjects::default() })
+impl Trace {
+    /// Whether the run prints anything.
+    pub fn is_on(self) -> bool {
+        self != Trace::Off
     }
 
-    pub fn shows(&self, subjects: &[TxnId]) -> bool {
-        let is_shown = subjects.contains(&self.txn);
-        if is_shown {
-            ONLY.set(Some((self.txn, true)));
+    /// Whether the run prints an event that belongs to these transactions.
+    pub(crate) fn shows(self, subjects: &[TxnId]) -> bool {
+        match self {
+            Trace::Off => false,
+            Trace::All => true,
+            Trace::Transaction(txn) => subjects.contains(&txn),
         }
-        is_shown
     }
 }
 

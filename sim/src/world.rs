@@ -13,11 +13,12 @@ use crate::plants;
 use crate::recording::{Hop, Recording, answer_label, is_progress, request_label};
 use crate::sickness::Sickness;
 use crate::step_checks::Watch;
+use crate::subjects::Subjects;
 use crate::surroundings::{Party, Replicas, Surroundings};
 use crate::tally::{FastPaths, Fault, Tally};
 #[cfg(not(target_family = "wasm"))]
 use crate::timekeeping::Master;
-use crate::trace::{self, Filter};
+use crate::trace::{self, Trace};
 use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -117,8 +118,9 @@ pub struct World {
     /// The node that has passed each relayed request on.
     pub(crate) relays: BTreeMap<RequestId, NodeId>,
     trace_hash: u64,
-    trace: bool,
-    filter: Option<Filter>,
+    trace: Trace,
+    traced_lines: u64,
+    subjects: Subjects,
 }
 
 /// The origin of a request.
@@ -161,8 +163,8 @@ pub fn stream(seed: u64, concern: u64) -> SeededRng {
 
 impl World {
     /// Creates the servers according to the options, without faults.
-    pub fn new(seed: u64, options: Options, trace: bool) -> World {
-        World { trace, ..World::with_replicas(seed, options, Replicas::new()) }
+    pub fn new(seed: u64, options: Options) -> World {
+        World::with_replicas(seed, options, Replicas::new())
     }
 
     /// Like [`new`](World::new), but only the given nodes have a replica of a group in `replicas`.
@@ -246,8 +248,9 @@ impl World {
             hidden: None,
             relays: BTreeMap::new(),
             trace_hash: 0xcbf2_9ce4_8422_2325,
-            trace: false,
-            filter: Filter::of_this_thread(),
+            trace: Trace::Off,
+            traced_lines: 0,
+            subjects: Subjects::default(),
         };
         for node in world.node_ids() {
             world.schedule(0, Action::Restart { node });
@@ -369,6 +372,7 @@ impl World {
         faults.add(Fault::Lost, self.network.lost);
         faults.add(Fault::Duplicated, self.network.duplicated);
         Tally {
+            traced_lines: self.traced_lines,
             simulated_us: self.elapsed_us(),
             elections: self.watch.elections,
             leader_changes: self.watch.leader_changes,
@@ -386,9 +390,9 @@ impl World {
         self.queue.insert((self.now_ns() + after_ns, self.sequence), action);
     }
 
-    /// Prints the rest of the trace.
-    pub(crate) fn print_trace(&mut self) {
-        self.trace = true;
+    /// Chooses which of the later events are printed.
+    pub(crate) fn set_trace(&mut self, trace: Trace) {
+        self.trace = trace;
     }
 
     /// Adds a line to the trace and to its hash.
@@ -406,7 +410,8 @@ impl World {
             self.trace_hash =
                 (self.trace_hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
         }
-        if self.trace && self.filter.as_ref().is_none_or(|filter| filter.shows(subjects)) {
+        if self.trace.shows(subjects) {
+            self.traced_lines += 1;
             let since_ns = self.now_ns() - self.options.start_ns;
             println!("{:>12.6} {line}", since_ns as f64 / 1e9);
         }
@@ -443,8 +448,8 @@ impl World {
                 if self.up(to) && self.admits(to, from, &envelope) =>
             {
                 let message = &envelope.message;
-                let filter = self.filter.as_mut();
-                let subjects = filter.map(|filter| filter.subjects.of_message(from, to, message));
+                let is_filtered = matches!(self.trace, Trace::Transaction(_));
+                let subjects = is_filtered.then(|| self.subjects.of_message(from, to, message));
                 self.note_about(&subjects.unwrap_or_default(), || {
                     format!("{from} -> {to} {}", trace::message(message))
                 });

@@ -6,11 +6,12 @@
 mod seeds;
 
 use proto::plant::{Suite, plant_fault};
+use sim::Trace;
 use sim::history::Violation;
 use sim::options::Options;
 use sim::plants::{DETECTORS, SEEDS};
 use sim::scenario::{Report, Scenario};
-use sim::{run, scenario, terms};
+use sim::{run, scenario};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
 /// requires that the same seed passes.
@@ -36,27 +37,23 @@ fn far_apart(seed: u64) -> Result<Report, Violation> {
         safety_us: 120_000_000,
         ..Options::program(3, 2)
     };
-    scenario::run_with(options, seed, false)
+    scenario::run_with(options, seed, Trace::Off)
 }
 
 #[test]
 fn every_planted_fault_is_caught() {
-    for (fault, scenario, checker) in terms::CONTROLS {
-        plant_fault(Some(*fault));
-        catch(fault.name(), checker, |seed| terms::run(*scenario, seed, false));
-    }
     for fault in sim::plants::of(Suite::Schema) {
         plant_fault(Some(fault));
         let checker =
             if fault == txn::plants::MOVE_REVIVES { "nothing_left" } else { "index_equals_table" };
-        catch(fault.name(), checker, |seed| run::one(Scenario::Schema, seed, false));
+        catch(fault.name(), checker, |seed| run::one(Scenario::Schema, seed, Trace::Off));
     }
     plant_fault(Some(tables::plants::FAR_COMMIT_UNLOCKED));
     catch(tables::plants::FAR_COMMIT_UNLOCKED.name(), "one_schema", far_apart);
     for control in DETECTORS {
         plant_fault(Some(control.fault));
         catch(control.fault.name(), control.checker, |seed| {
-            run::one(control.scenario, seed, false)
+            run::one(control.scenario, seed, Trace::Off)
         });
     }
 }

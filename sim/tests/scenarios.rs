@@ -3,12 +3,12 @@
 //!
 //! `chosen_seeds` stops as soon as its runs have reached all that. `many_seeds` is a slow test.
 
+use sim::Trace;
 use sim::crash_points::Point;
 use sim::operator::Done;
 use sim::run::{self, Summary};
 use sim::scenario::Scenario;
 use sim::tally::Fault;
-use sim::terms;
 
 const SEEDS: u64 = 50;
 /// How many seeds to run for scenarios that disturb leaders at specific points in a commit. They
@@ -107,7 +107,7 @@ fn holds(scenario: Scenario, chosen: &[u64]) {
         if runs >= chosen.len() as u64 && lacks.is_empty() {
             break;
         }
-        match run::one(scenario, seed, false) {
+        match run::one(scenario, seed, Trace::Off) {
             Ok(report) => summary.add(&report),
             Err(violation) => panic!("meridian sim {scenario} --seed {seed} --trace\n{violation}"),
         }
@@ -142,7 +142,8 @@ macro_rules! scenarios {
 
         #[test]
         fn every_scenario_has_its_tests() {
-            assert_eq!([$(Scenario::$scenario),*], Scenario::ALL);
+            let others = Scenario::ALL.into_iter().filter(|scenario| !scenario.has_terms());
+            assert_eq!([$(Scenario::$scenario),*], *Vec::from_iter(others));
         }
     };
 }
@@ -184,19 +185,21 @@ mod reads_with_terms {
 }
 
 fn terms_hold(seeds: u64) {
-    for scenario in terms::Scenario::ALL {
+    for scenario in Scenario::ALL.into_iter().filter(|scenario| scenario.has_terms()) {
         let mut summary = Summary::default();
         for seed in 0..seeds {
-            match terms::run(*scenario, seed, false) {
+            match run::one(scenario, seed, Trace::Off) {
                 Ok(report) => summary.add(&report),
-                Err(violation) => panic!("terms::run({scenario:?}, {seed}, true)\n{violation}"),
+                Err(violation) => {
+                    panic!("meridian sim {scenario} --seed {seed} --trace\n{violation}")
+                }
             }
         }
         let Summary { committed, snapshots, operator, .. } = summary;
         assert!(committed > 5 * seeds && snapshots > 5 * seeds, "{scenario:?}: idle");
         assert_eq!(
             operator.moves > 0,
-            !matches!(scenario, terms::Scenario::Hashed | terms::Scenario::Steady),
+            !matches!(scenario, Scenario::Hashed | Scenario::Steady),
             "{scenario:?}: moves"
         );
     }
@@ -205,5 +208,5 @@ fn terms_hold(seeds: u64) {
 /// In this seed, a replica lacks 140 entries, which arrive in any order.
 #[test]
 fn reordered_entries_cause_no_storm() {
-    assert_eq!(terms::run(terms::Scenario::Size, 5_173, false).map(drop), Ok(()));
+    assert_eq!(run::one(Scenario::Size, 5_173, Trace::Off).map(drop), Ok(()));
 }

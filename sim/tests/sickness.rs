@@ -6,6 +6,7 @@
 mod seeds;
 
 use proto::plant::{Fault, Suite, plant_fault};
+use sim::Trace;
 use sim::history::Violation;
 use sim::keepers::{self, with_cluster_time};
 use sim::run;
@@ -16,7 +17,7 @@ static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
 /// The run that must expose a fault.
 fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
-    let run = |ailment| sickness::run(ailment, seed, false).map(drop);
+    let run = |ailment| sickness::run(ailment, seed, Trace::Off).map(drop);
     match fault {
         spanserver::plants::ROLLBACK_IGNORED => run(Ailment::OldDisk),
         spanserver::plants::DAMAGE_IGNORED | spanserver::plants::ROUND_TRIP_IGNORED => {
@@ -39,7 +40,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
     let _turn = TURN.lock();
     let seeds = std::env::var("SICK_SEEDS").map_or(12, |count| count.parse().unwrap());
     for ailment in Ailment::ALL {
-        let cases = (0..seeds).map(|seed| match sickness::run(ailment, seed, false) {
+        let cases = (0..seeds).map(|seed| match sickness::run(ailment, seed, Trace::Off) {
             Ok((_, cases)) => cases,
             Err(violation) => panic!("{ailment:?}, seed {seed}: {violation}"),
         });
@@ -67,7 +68,7 @@ fn cluster_time_keeps_its_order_unless_a_fault_is_planted() {
     for fault in sim::plants::of(Suite::Keepers) {
         plant_fault(Some(fault));
         seeds::search(fault.name(), 100, |seed| {
-            keepers::one(seed, false).is_err_and(|found| found.checker == "cluster_time")
+            keepers::one(seed, Trace::Off).is_err_and(|found| found.checker == "cluster_time")
         });
     }
     // The older checkers judge by the highest `earliest`.
@@ -77,7 +78,7 @@ fn cluster_time_keeps_its_order_unless_a_fault_is_planted() {
     ] {
         plant_fault(Some(fault));
         seeds::search(&format!("{} with cluster time", fault.name()), 500, |seed| {
-            with_cluster_time(|| run::one(scenario, seed, false))
+            with_cluster_time(|| run::one(scenario, seed, Trace::Off))
                 .is_err_and(|found| found.checker == checker)
         });
     }
@@ -92,13 +93,14 @@ fn cluster_time_with_many_seeds() {
 
 fn run_with_cluster_time(seeds_alone: u64, seeds: u64) {
     for seed in 0..seeds_alone {
-        assert_eq!(keepers::one(seed, false).map(drop), Ok(()), "seed {seed}");
+        assert_eq!(keepers::one(seed, Trace::Off).map(drop), Ok(()), "seed {seed}");
     }
+    let scenarios = Scenario::ALL.into_iter().filter(|scenario| !scenario.has_terms());
     for (scenario, seed) in
-        Scenario::ALL.into_iter().flat_map(|scenario| (0..seeds).map(move |seed| (scenario, seed)))
+        scenarios.flat_map(|scenario| (0..seeds).map(move |seed| (scenario, seed)))
     {
         assert_eq!(
-            with_cluster_time(|| run::one(scenario, seed, false)).map(drop),
+            with_cluster_time(|| run::one(scenario, seed, Trace::Off)).map(drop),
             Ok(()),
             "{scenario}, seed {seed}"
         );

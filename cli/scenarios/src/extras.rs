@@ -205,6 +205,7 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::plan::Servers;
+    use sim::Trace;
 
     /// Runs chores that begin at whole tenths of a second. Returns the checker and the broken rule.
     fn broken(sizes: Sizes, work: Vec<(Actor, u32, Work)>) -> Option<(&'static str, String)> {
@@ -227,7 +228,7 @@ mod tests {
             lasting: Lasting::Nothing,
             ..drawn
         };
-        crate::run(&plan, false).err().map(|found| (found.checker, found.rule))
+        crate::run(&plan, Trace::Off).err().map(|found| (found.checker, found.rule))
     }
 
     const STAGING: Sizes = Sizes { portion_keys: 1, large_portions: 1, ..Sizes::REAL };

@@ -51,6 +51,7 @@ use plan::{BLACKOUT, Work};
 use proto::plant::Fault;
 use rand::RngExt;
 use sim::After;
+use sim::Trace;
 use sim::history::Violation;
 use sim::operator::Done;
 use sim::run::guarded;
@@ -93,11 +94,11 @@ const AUDIT_LATENCY_US: (u64, u64) = (50, 100);
 /// No clock has a bound with a wider ε.
 const CLUSTER_EPSILON_US: u64 = 1_000_000;
 
-/// Runs a plan. With `trace`, prints one line for each event.
+/// Runs a plan.
 ///
 /// # Errors
 /// The first violation.
-pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
+pub fn run(plan: &Plan, trace: Trace) -> Result<Report, Violation> {
     run_counting(plan, trace).map(|(report, _)| report)
 }
 
@@ -105,13 +106,13 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
 ///
 /// # Errors
 /// The first violation.
-pub fn run_counting(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), Violation> {
+pub fn run_counting(plan: &Plan, trace: Trace) -> Result<(Report, BTreeSet<Pair>), Violation> {
     let run = || run_and_judge(plan, trace);
     if plan.has_cluster_time { sim::keepers::with_cluster_time(run) } else { run() }
 }
 
-fn run_and_judge(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), Violation> {
-    if trace {
+fn run_and_judge(plan: &Plan, trace: Trace) -> Result<(Report, BTreeSet<Pair>), Violation> {
+    if trace.is_on() {
         println!("seed {}: {}", plan.seed, plan.summary());
     }
     let (options, mut epsilon_us) = (plan.servers.options(), plan.servers.epsilon_us);
@@ -156,7 +157,7 @@ fn run_and_judge(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), V
 async fn play(
     universe: SimulatedUniverse,
     plan: &Plan,
-    trace: bool,
+    trace: Trace,
 ) -> Result<(Records, Journal, Done, BTreeSet<Pair>), Violation> {
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
     let main = &universe.database().clone();
@@ -165,7 +166,7 @@ async fn play(
         None => Box::pin(setup::create(main, plan)).await,
     };
     let database = database.map_err(|stop| unexplained("the setup", &stop))?;
-    let cast = Cast::new(plan, universe, database.clone(), trace);
+    let cast = Cast::new(plan, universe, database.clone(), trace.is_on());
     perform_under_faults(&cast).await?;
     cast.await_jobs().await?;
     lose_a_minority(&cast).await?;
@@ -308,7 +309,8 @@ mod tests {
         let mut all = sim::run::Summary::default();
         for seed in 0..seeds {
             let run = || {
-                run(&Plan::draw(seed), false).unwrap_or_else(|found| panic!("seed {seed}: {found}"))
+                run(&Plan::draw(seed), Trace::Off)
+                    .unwrap_or_else(|found| panic!("seed {seed}: {found}"))
             };
             let report = run();
             assert_eq!(run().trace_hash, report.trace_hash, "seed {seed}");
@@ -325,7 +327,7 @@ mod tests {
         let is_distant = |plan: &Plan| plan.servers.one_way_us >= 100_000;
         let plans = (0..).map(Plan::draw).filter(|plan| plan.is_calm() && is_distant(plan));
         let failed =
-            plans.take(count).filter_map(|plan| Some((plan.seed, run(&plan, false).err()?)));
+            plans.take(count).filter_map(|plan| Some((plan.seed, run(&plan, Trace::Off).err()?)));
         assert_eq!(Vec::from_iter(failed), []);
     }
 }

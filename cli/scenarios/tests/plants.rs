@@ -9,6 +9,7 @@ mod seeds;
 use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
 use scenarios::{CONTROLS, Drill, Plan, SEEDS, run};
+use sim::Trace;
 use sim::shrink;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -32,7 +33,7 @@ fn catch(fault: &str, drill: Drill, count: u64, checkers: &[&str]) {
 }
 
 fn run_plan(plan: &Plan) -> Result<(), sim::history::Violation> {
-    run(plan, false).map(drop)
+    run(plan, Trace::Off).map(drop)
 }
 
 fn shows(plan: &Plan, checker: &str) -> bool {

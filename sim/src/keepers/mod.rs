@@ -18,6 +18,7 @@ use crate::history::Violation;
 use crate::options::Options;
 use crate::scenario::Report;
 use crate::tally::{Fault, Tally};
+use crate::trace::Trace;
 use crate::{plants, world};
 use proto::plant::has_fault;
 use std::cell::Cell;
@@ -73,14 +74,14 @@ fn planted() -> Option<Flaw> {
 ///
 /// # Errors
 /// A reading has broken T7, the time has left its limits, or the clock has not recovered.
-pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn one(seed: u64, trace: Trace) -> Result<Report, Violation> {
     let mut run = alone::Alone::new(world::stream(seed, 1), planted());
     let verdict = if seed.is_multiple_of(2) { run.run() } else { run.play(seed / 2) };
     let mut tally =
         Tally { events: run.events, simulated_us: run.elapsed_ns() / 1_000, ..Tally::default() };
     for (at_ns, fault, node) in run.faults {
         use alone::Fault as F;
-        if trace {
+        if trace.is_on() {
             println!("{:>12.6} {node} {fault:?}", at_ns as f64 / 1e9);
         }
         let counted = match fault {

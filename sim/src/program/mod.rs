@@ -27,6 +27,7 @@ use crate::history::{Checker, Story, Violation};
 use crate::operator::{Desk, Operator, Orders};
 use crate::options::Options;
 use crate::run::guarded;
+use crate::trace::Trace;
 use crate::world::{World, stream};
 use futures::FutureExt;
 use notebook::Notebook;
@@ -104,7 +105,7 @@ impl ProgramWorld {
     /// Fails if one of the `clocks` follows real time, or if the leases are too short for a
     /// server's ε (L7).
     pub fn new(seed: u64, options: Options, clocks: &ClockSpecs) -> Result<ProgramWorld, String> {
-        let mut world = World::new(seed, options, false);
+        let mut world = World::new(seed, options);
         world.collect_violations();
         world.compare_tablets_every(COMPARED_EVERY);
         let mut errors = stream(seed, 9);
@@ -192,9 +193,9 @@ impl ProgramWorld {
         &mut self.world
     }
 
-    /// Prints one line for each further event.
-    pub fn print_trace(&mut self) {
-        self.world.print_trace();
+    /// Chooses which of the later events are printed.
+    pub fn set_trace(&mut self, trace: Trace) {
+        self.world.set_trace(trace);
     }
 
     /// The servers' first rule violation. Returns `None` if a server's clock was wrong, because

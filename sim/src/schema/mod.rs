@@ -24,6 +24,7 @@ use crate::operator::{Desk, Done, Operator};
 use crate::options::Options;
 use crate::plants;
 use crate::scenario::{self, Report, Scenario};
+use crate::trace::Trace;
 use crate::world::World;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -65,12 +66,14 @@ trait SchemaScenario: Send + Sync {
 ///
 /// # Errors
 /// The first violation.
-pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn run(scenario: Scenario, seed: u64, trace: Trace) -> Result<Report, Violation> {
     let options = scenario::options(scenario, seed);
-    if trace {
+    if trace.is_on() {
         println!("seed {seed}: {options}");
     }
-    run_in(&mut World::new(seed, options.clone(), trace), scenario, seed, options)
+    let mut world = World::new(seed, options.clone());
+    world.set_trace(trace);
+    run_in(&mut world, scenario, seed, options)
 }
 
 /// Runs one seed in a new world with the given options.
@@ -180,7 +183,7 @@ mod tests {
     fn pages_and_direct_answers_are_used_under_faults() {
         let uses_both = |seed| {
             let options = scenario::options(Scenario::Events, seed);
-            let mut world = World::new(seed, options.clone(), false);
+            let mut world = World::new(seed, options.clone());
             assert_eq!(run_in(&mut world, Scenario::Events, seed, options).map(drop), Ok(()));
             world.fast_paths.pages > 0 && world.fast_paths.direct_answers > 0
         };

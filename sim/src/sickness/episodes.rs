@@ -25,7 +25,7 @@ const SECOND_US: u64 = 1_000_000;
 fn stage(seed: u64) -> Result<(Stage, NodeId), Violation> {
     let leader = NodeId(1 + (seed % 3) as u32);
     let options = Options { epsilon_us: 100, groups: GROUPS, ..Options::quiet() };
-    let mut world = World::new(seed, options, false);
+    let mut world = World::new(seed, options);
     world.fall_sick(None, seed);
     Ok((Stage::around(seed, world, &[leader; GROUPS as usize])?, leader))
 }
@@ -170,7 +170,7 @@ pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
         [0, 1, 2].map(|turn| NodeId(1 + ((seed % 3 + turn) % 3) as u32));
     let mut options = Options { epsilon_us: 100, groups: 1, ..Options::quiet() };
     options.limits.log_bytes = 1 << 10;
-    let mut stage = Stage::around(seed, World::new(seed, options, false), &[leader])?;
+    let mut stage = Stage::around(seed, World::new(seed, options), &[leader])?;
     for witnesses in [BTreeSet::new(), [witness].into()] {
         let voters = witnesses.iter().copied().chain([leader, lagging]).collect();
         let change = Operation::Members(Members { voters, witnesses, ..Members::default() });

@@ -21,6 +21,7 @@ use crate::node::Action;
 use crate::options::Lasting;
 use crate::run::guarded;
 use crate::scenario::{self, Report, Scenario};
+use crate::trace::Trace;
 use crate::workloads;
 use crate::world::{World, stream};
 use proto::{GroupId, NodeId};
@@ -98,7 +99,7 @@ impl Ailment {
 ///
 /// # Errors
 /// The first violation.
-pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
+pub fn one(seed: u64, trace: Trace) -> Result<Report, Violation> {
     if seed.is_multiple_of(8) {
         episodes::closed_port(seed)?;
         episodes::full_disks(seed)?;
@@ -113,7 +114,7 @@ pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
 ///
 /// # Errors
 /// The first violation.
-pub fn run(ailment: Ailment, seed: u64, trace: bool) -> Result<(Report, u64), Violation> {
+pub fn run(ailment: Ailment, seed: u64, trace: Trace) -> Result<(Report, u64), Violation> {
     let like = if ailment == Ailment::Salvage { Scenario::SplitMerge } else { Scenario::Bank };
     let mut options = scenario::options(like, seed);
     if ailment != Ailment::Salvage {
@@ -121,7 +122,8 @@ pub fn run(ailment: Ailment, seed: u64, trace: bool) -> Result<(Report, u64), Vi
         options.lasting = Lasting::Nothing;
     }
     let workload = workloads::of(&options);
-    let mut world = World::new(seed, options, trace);
+    let mut world = World::new(seed, options);
+    world.set_trace(trace);
     world.shrink_by_seed(seed);
     world.fall_sick(Some(ailment), seed);
     guarded(|| {

@@ -180,12 +180,14 @@ impl Journal {
 mod tests {
     use super::*;
     use crate::{Plan, run};
+    use sim::Trace;
     use sim::run::Summary;
 
     #[test]
     fn a_seed_repeats_its_trace() {
-        let trace =
-            |seed| run(&Plan::of_drill(Drill::Sql, seed), false).map(|report| report.trace_hash);
+        let trace = |seed| {
+            run(&Plan::of_drill(Drill::Sql, seed), Trace::Off).map(|report| report.trace_hash)
+        };
         let first = trace(7).unwrap();
         assert_eq!(trace(7), Ok(first));
         assert_ne!(trace(8).unwrap(), first);
@@ -205,7 +207,7 @@ mod tests {
         for drill in Drill::ALL {
             let mut all = Summary::default();
             for seed in 0..seeds {
-                let report = run(&Plan::of_drill(drill, seed), false);
+                let report = run(&Plan::of_drill(drill, seed), Trace::Off);
                 all.add(&report.unwrap_or_else(|found| panic!("{drill:?}, seed {seed}: {found}")));
             }
             let crashes = all.faults().of(sim::tally::Fault::Crash);

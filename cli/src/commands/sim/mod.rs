@@ -13,6 +13,7 @@ use proto::TxnId;
 use proto::plant::Fault;
 use scenario::AnyScenario;
 use scenarios::{Drill, LONG_RUN};
+use sim::Trace;
 use sim::history::Violation;
 use sim::run::{self, Summary};
 use sim::scenario::Scenario;
@@ -122,6 +123,18 @@ pub enum Command {
     /// Commit transactions of a hundred portions among faults; each takes effect whole, and every
     /// step stays short (unstable).
     Size(Arguments),
+    /// Commit such transactions without faults; no leader may change (unstable).
+    Steady(Arguments),
+    /// Read ranges page by page, from keys that are spread by hash over all groups (unstable).
+    Hashed(Arguments),
+    /// Read ranges page by page while they move between groups (unstable).
+    Moving(Arguments),
+    /// Leave transactions idle, cancel commits, and use snapshot isolation (unstable).
+    Yielding(Arguments),
+    /// Run optimistic transactions beside locking ones (unstable).
+    Validating(Arguments),
+    /// Read moving ranges while servers load their versions in parts (unstable).
+    Loading(Arguments),
     /// Mix sessions, the Cloud Spanner API, imports, backups and schema changes under all faults,
     /// with round trips of up to 400 ms; everything must agree with a simple model.
     Everything(Arguments),
@@ -221,6 +234,13 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::References(arguments) => (only(Scenario::References), arguments),
         Command::Events(arguments) => (only(Scenario::Events), arguments),
         Command::Upgrade(arguments) => (only(Scenario::Upgrade), arguments),
+        Command::Hashed(arguments) => (only(Scenario::Hashed), arguments),
+        Command::Moving(arguments) => (only(Scenario::Moving), arguments),
+        Command::Yielding(arguments) => (only(Scenario::Yielding), arguments),
+        Command::Validating(arguments) => (only(Scenario::Validating), arguments),
+        Command::Loading(arguments) => (only(Scenario::Loading), arguments),
+        Command::Size(arguments) => (only(Scenario::Size), arguments),
+        Command::Steady(arguments) => (only(Scenario::Steady), arguments),
         Command::Sql(arguments) => (vec![AnyScenario::Drill(Drill::Sql)], arguments),
         Command::Columns(arguments) => (vec![AnyScenario::Drill(Drill::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
@@ -228,7 +248,6 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Vectors(arguments) => (vec![AnyScenario::Drill(Drill::Vectors)], arguments),
         Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
         Command::Keepers(arguments) => (vec![AnyScenario::Keepers], arguments),
-        Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
         Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {
@@ -251,9 +270,14 @@ pub fn run(command: Command) -> Result<(), Exit> {
 }
 
 fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Exit> {
+    let trace = match arguments.txn {
+        Some(txn) => Trace::Transaction(txn),
+        None if arguments.trace => Trace::All,
+        None => Trace::Off,
+    };
     if arguments.shrink {
         eprintln!("shrinking seed {seed} of {}; this may take minutes", scenario.name());
-        if let Some((case, violation)) = scenario.shrink(seed, arguments.trace) {
+        if let Some((case, violation)) = scenario.shrink(seed, trace) {
             print::shrunk(seed, &violation, &case);
             return Err(Exit::Failed("a guarantee was violated".into()));
         }
@@ -270,16 +294,14 @@ fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Ex
         seconds: 0.0,
         pairs: Vec::new(),
     };
-    let run = || scenario.run(seed, arguments.trace, &Mutex::default());
-    let result = match arguments.txn.map(|txn| (txn, sim::only_transaction(txn, run))) {
-        None => run(),
-        Some((txn, (Ok(_), false))) => {
-            return Err(Exit::Usage(format!(
-                "this run has no transaction {txn}\nHint: the trace without --txn shows all ids"
-            )));
-        }
-        Some((_, (result, _))) => result,
-    };
+    let result = scenario.run(seed, trace, &Mutex::default());
+    if let (Some(txn), Ok(report)) = (arguments.txn, &result)
+        && report.tally.traced_lines == 0
+    {
+        return Err(Exit::Usage(format!(
+            "this run has no transaction {txn}\nHint: the trace without --txn shows all ids"
+        )));
+    }
     done.seconds = began.elapsed().as_secs_f64();
     match result {
         Ok(report) => {
@@ -321,7 +343,7 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
             true
         };
         let pairs = Mutex::default();
-        let run = |seed| arguments.with_clock(|| scenario.run(seed, false, &pairs));
+        let run = |seed| arguments.with_clock(|| scenario.run(seed, Trace::Off, &pairs));
         let summary = run::many_of(&run, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
         let has_pairs = matches!(scenario, AnyScenario::Everything);
         let pairs = if has_pairs { pairs.lock().counts() } else { Vec::new() };

@@ -2,10 +2,10 @@
 
 use parking_lot::Mutex;
 use scenarios::{Drill, Pairs, Plan};
+use sim::Trace;
 use sim::history::Violation;
 use sim::scenario::{Report, Scenario};
 use sim::sickness;
-use sim::terms;
 use sim::{Case, shrink};
 
 /// A scenario of any crate.
@@ -21,8 +21,6 @@ pub enum AnyScenario {
     Sickness,
     /// Cluster time without Paxos.
     Keepers,
-    /// Large transactions. Even seeds have no faults.
-    Size,
 }
 
 impl AnyScenario {
@@ -31,12 +29,7 @@ impl AnyScenario {
             .into_iter()
             .map(AnyScenario::Keys)
             .chain(Drill::ALL.map(AnyScenario::Drill))
-            .chain([
-                AnyScenario::Sickness,
-                AnyScenario::Keepers,
-                AnyScenario::Size,
-                AnyScenario::Everything,
-            ])
+            .chain([AnyScenario::Sickness, AnyScenario::Keepers, AnyScenario::Everything])
             .collect()
     }
 
@@ -46,7 +39,6 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => drill.name(),
             AnyScenario::Everything => "everything",
             AnyScenario::Sickness => "sickness",
-            AnyScenario::Size => "size",
             AnyScenario::Keepers => "keepers",
         }
     }
@@ -58,14 +50,13 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
             AnyScenario::Everything => Plan::draw(seed).summary(),
             AnyScenario::Keepers => "six servers and two clients".into(),
-            AnyScenario::Size => format!("{:?}", of_size(seed)),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
         }
     }
 
     /// Describes the simplest run that still fails as the seed does, and returns its violation.
     /// With `trace`, prints the events of that run.
-    pub fn shrink(self, seed: u64, trace: bool) -> Option<(String, Violation)> {
+    pub fn shrink(self, seed: u64, trace: Trace) -> Option<(String, Violation)> {
         match self {
             AnyScenario::Keys(scenario) => {
                 simplest(sim::scenario::options(scenario, seed), trace, |options, trace| {
@@ -76,14 +67,14 @@ impl AnyScenario {
                 simplest(Plan::of_drill(drill, seed), trace, scenarios::run)
             }
             AnyScenario::Everything => simplest(Plan::draw(seed), trace, scenarios::run),
-            AnyScenario::Size | AnyScenario::Keepers | AnyScenario::Sickness => {
+            AnyScenario::Keepers | AnyScenario::Sickness => {
                 Some((self.options(seed), self.run(seed, trace, &Mutex::default()).err()?))
             }
         }
     }
 
     /// `everything` adds the features and faults that have met to `pairs`.
-    pub fn run(self, seed: u64, trace: bool, pairs: &Mutex<Pairs>) -> Result<Report, Violation> {
+    pub fn run(self, seed: u64, trace: Trace, pairs: &Mutex<Pairs>) -> Result<Report, Violation> {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
             AnyScenario::Drill(drill) => scenarios::run(&Plan::of_drill(drill, seed), trace),
@@ -94,20 +85,15 @@ impl AnyScenario {
             }
             AnyScenario::Sickness => sickness::one(seed, trace),
             AnyScenario::Keepers => sim::keepers::one(seed, trace),
-            AnyScenario::Size => terms::run(of_size(seed), seed / 2, trace),
         }
     }
 }
 
-fn of_size(seed: u64) -> terms::Scenario {
-    if seed.is_multiple_of(2) { terms::Scenario::Steady } else { terms::Scenario::Size }
-}
-
 fn simplest<C: Case + ToString>(
     case: C,
-    trace: bool,
-    run: impl Fn(&C, bool) -> Result<Report, Violation>,
+    trace: Trace,
+    run: impl Fn(&C, Trace) -> Result<Report, Violation>,
 ) -> Option<(String, Violation)> {
-    let (case, violation) = shrink(case, |case| run(case, false))?;
-    Some((case.to_string(), if trace { run(&case, true).err()? } else { violation }))
+    let (case, violation) = shrink(case, |case| run(case, Trace::Off))?;
+    Some((case.to_string(), if trace.is_on() { run(&case, trace).err()? } else { violation }))
 }

@@ -58,7 +58,7 @@ fn measure(point: Point) -> Result<f64, Violation> {
     };
     let mut rng = stream(point.seed, 40);
     let epsilon_ns = ms_ns(point.epsilon_ms);
-    let mut world = World::new(point.seed, options.clone(), false);
+    let mut world = World::new(point.seed, options.clone());
     world.change_settings(|settings| settings.txn.early_release = point.early_release);
     world.allow_events(u64::MAX);
     world.hashes_trace = false;

@@ -248,7 +248,7 @@ fn open(point: Point) -> Result<World, Violation> {
     });
     let how =
         Timekeeping { daemon, delay_ns: ms_ns(point.delay_ms), oscillators: oscillators.to_vec() };
-    let mut world = World::new(point.seed, options, false);
+    let mut world = World::new(point.seed, options);
     world.allow_events(u64::MAX);
     world.hashes_trace = false;
     world.keep_time(vec![Master::honest(); 3], &how);

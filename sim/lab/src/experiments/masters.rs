@@ -206,7 +206,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let rate_ppm = 0.3 * applied_ppm;
     let oscillators = vec![Drift::Linear { offset_ns: 0, rate_ppm, since_ns: 0 }];
     let options = Options { nodes: 1, founders: 1, ..Options::quiet() };
-    let mut world = World::new(point.seed, options, false);
+    let mut world = World::new(point.seed, options);
     world.allow_events(u64::MAX);
     world.hashes_trace = false;
     if !case.is_minority() {

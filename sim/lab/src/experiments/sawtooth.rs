@@ -163,7 +163,7 @@ fn observe(run: Run, evict: bool, on_progress: &dyn Fn()) -> Result<Vec<Look>, V
         DaemonConfig { poll_ns, drift_ppm: run.applied_ppm, answer_within_ns, evict, ..config };
     let oscillator = Drift::Linear { offset_ns: 0, rate_ppm: run.real_ppm, since_ns: 0 };
     let options = Options { nodes: 1, founders: 1, ..Options::quiet() };
-    let mut world = World::new(run.seed, options, false);
+    let mut world = World::new(run.seed, options);
     world.allow_events(u64::MAX);
     if !evict {
         world.collect_violations();
