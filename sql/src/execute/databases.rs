@@ -126,7 +126,7 @@ impl Databases {
             let statements =
                 ddl::changes(&ddl::parse_all(statements)?, Arc::default(), &*self.engine)?;
             let (named, schema) =
-                self.known.create_in(name, Dialect::GoogleSql, None, &statements).await?;
+                self.known.create_in(name, Dialect::GoogleSql, None, &[], &statements).await?;
             self.database(named, schema)
         })
     }
@@ -157,9 +157,19 @@ impl Databases {
         self: &'a Arc<Self>,
         name: &'a str,
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
+        self.create_postgres_with(name, &[])
+    }
+
+    /// Like [`create_postgres`](Self::create_postgres), with changes of its settings.
+    pub(crate) fn create_postgres_with<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+        settings: &'a [Change],
+    ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            let (named, schema) = self.known.create_in(name, Dialect::Postgres, None, &[]).await?;
-            schema.set_switch(Switch::SnapshotIsolation, true).await?;
+            let switches = &[Switch::SnapshotIsolation];
+            let (named, schema) =
+                self.known.create_in(name, Dialect::Postgres, None, switches, settings).await?;
             self.database(named, schema)
         })
     }
@@ -170,10 +180,6 @@ impl Databases {
     /// Fails if the name is invalid or taken, or if `model` does not exist.
     pub async fn create_like(self: &Arc<Self>, name: &str, model: &str) -> Result<Arc<Database>> {
         let (named, schema) = self.known.create_like(name, model).await?;
-        let catalog = self.known.open(model).await?.1.last();
-        for switch in catalog.switches() {
-            schema.set_switch(switch, true).await?;
-        }
         self.database(named, schema)
     }
 
@@ -350,7 +356,7 @@ impl Databases {
                 &*self.engine,
             )?;
             let (named, schema) =
-                self.known.create_in(name, dialect, Some(time_zone), &changes).await?;
+                self.known.create_in(name, dialect, Some(time_zone), &[], &changes).await?;
             self.database(named, schema)
         })
     }

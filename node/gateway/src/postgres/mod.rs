@@ -45,13 +45,18 @@ enum Phase {
 /// # Errors
 /// The universe cannot store it now, for example because a group has no leader.
 pub async fn create_default_database(databases: &Arc<Databases>) -> tables::Result<()> {
-    if databases.open(POSTGRES).await.is_ok() {
+    // A database whose catalog is damaged does not open, so only its name counts.
+    let exists = async || {
+        let names = databases.list().await;
+        names.map(|names| names.iter().any(|name| name.eq_ignore_ascii_case(POSTGRES)))
+    };
+    if exists().await? {
         return Ok(());
     }
     match databases.create_postgres(POSTGRES).await {
         // Another server may have been faster.
-        Err(error) => databases.open(POSTGRES).await.map(drop).or(Err(error)),
-        Ok(_) => Ok(()),
+        Err(error) if !exists().await? => Err(error),
+        _ => Ok(()),
     }
 }
 

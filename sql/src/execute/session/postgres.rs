@@ -50,13 +50,10 @@ impl Session {
                     return Err(SqlState::DuplicateDatabase
                         .error(format!("database \"{name}\" already exists")));
                 }
-                let new = databases.create_postgres(name).await?;
-                if parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.has_ascii_letters)
-                {
-                    new.schema
-                        .change(&|draft| draft.apply(&ddl::setting(ALL_LETTERS.0, None)))
-                        .await?;
-                }
+                let has_ascii_letters =
+                    parsed.postgres.as_ref().is_some_and(|own| own.facts.has_ascii_letters);
+                let locale = has_ascii_letters.then(|| ddl::setting(ALL_LETTERS.0, None));
+                databases.create_postgres_with(name, locale.as_slice()).await?;
                 let at = self.database.client.now()?.latest();
                 self.database.note_schema_change(at, format!("CREATE DATABASE {name}")).await;
                 Ok(ResultSet::done(Command::CreateDatabase))

@@ -1,5 +1,6 @@
 //! What a schema change writes to the catalog.
 
+use super::Switch;
 use super::record::Needs;
 use super::{Dialect, Object, Record};
 use proto::keys::Write;
@@ -23,6 +24,8 @@ pub struct Changes {
     pub leader_zone: Option<Option<String>>,
     /// The dialect, if the changes create a database.
     pub dialect: Dialect,
+    /// The options that are on, if the changes create a database.
+    pub switches: Vec<Switch>,
     /// The id to assign to the next new table, index, constraint or object.
     pub next_id: u32,
     /// The timestamp at which the database goes out of use, if the change drops the whole database.
@@ -53,6 +56,7 @@ impl Changes {
             time_zone,
             leader_zone: None,
             dialect: Dialect::GoogleSql,
+            switches: Vec::new(),
             next_id,
             dropped,
             notes,

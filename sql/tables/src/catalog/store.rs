@@ -100,6 +100,12 @@ impl Default for Head {
 }
 
 impl Head {
+    /// The head of the database that these changes create, without its name.
+    fn first(changes: &Changes) -> Head {
+        let head = Head { dialect: changes.dialect, ..Head::default() };
+        changes.switches.iter().fold(head, |head, switch| head.switched(*switch, true))
+    }
+
     /// Sets the default time zone.
     #[must_use]
     pub(super) fn in_zone(self, time_zone: Option<String>) -> Head {
@@ -418,8 +424,7 @@ impl Locked {
 
 /// Writes the catalog of a new database.
 pub fn create(txn: &ReadWrite, prefix: Prefix, name: &str, changes: &Changes) {
-    let dialect = changes.dialect;
-    let head = Head { name: name.to_owned(), dialect, ..Head::default() };
+    let head = Head { name: name.to_owned(), ..Head::first(changes) };
     write(txn, prefix, head, changes, None);
 }
 
@@ -429,11 +434,12 @@ pub fn create(txn: &ReadWrite, prefix: Prefix, name: &str, changes: &Changes) {
 /// # Errors
 /// `Internal` if a parent table is missing.
 pub fn created(prefix: Prefix, changes: Changes, at: Timestamp) -> Result<Timeline> {
+    let head = Head::first(&changes);
     let records: Vec<Record> = changes.records.into_values().flatten().collect();
     let objects: Objects = changes.objects.into_values().flatten().collect();
     let zone = changes.time_zone.flatten();
     let mut timeline = Timeline::in_zone(prefix, at, &records, &objects, zone.as_deref())?;
-    timeline.set_options(&Head { dialect: changes.dialect, ..Head::default() });
+    timeline.set_options(&head);
     Ok(timeline)
 }
 

@@ -30,6 +30,7 @@ pub use worker::Report;
 
 use crate::batch;
 use crate::catalog::Dialect;
+use crate::catalog::Switch;
 use crate::catalog::clauses::ALL_LETTERS;
 use crate::catalog::object::SETTING;
 use crate::catalog::timeline::Timeline;
@@ -233,11 +234,11 @@ impl Databases {
         name: &'a str,
         statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
-        self.create_in(name, Dialect::GoogleSql, None, statements)
+        self.create_in(name, Dialect::GoogleSql, None, &[], statements)
     }
 
-    /// Like [`create`](Self::create), but also sets the `default_time_zone` option. The statements
-    /// can override it.
+    /// Like [`create`](Self::create), but also sets the `default_time_zone` option, which the
+    /// statements can override, and turns on the `switches`.
     ///
     /// # Errors
     /// The same as for [`create`](Self::create).
@@ -246,6 +247,7 @@ impl Databases {
         name: &'a str,
         dialect: Dialect,
         time_zone: Option<&'a str>,
+        switches: &'a [Switch],
         statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
@@ -261,7 +263,8 @@ impl Databases {
                 let applied = draft.apply_checked(statement, &*self.settings.formulas);
                 applied.map_err(|error| named(error, statements, index))?;
             }
-            self.create_with(name, draft.finish(Timestamp::MIN)).await
+            let switches = switches.to_vec();
+            self.create_with(name, Changes { switches, ..draft.finish(Timestamp::MIN) }).await
         })
     }
 
@@ -285,10 +288,11 @@ impl Databases {
             let empty = Catalog::empty(catalog.dialect);
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
+            let switches = catalog.switches().collect();
             let catalog = catalog.proven()?;
             catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
             draft.copy_objects(&catalog.objects.with_empty_streams(None));
-            self.create_with(name, draft.finish(Timestamp::MIN)).await
+            self.create_with(name, Changes { switches, ..draft.finish(Timestamp::MIN) }).await
         })
     }
 
