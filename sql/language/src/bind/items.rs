@@ -4,7 +4,7 @@ use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, graph, is_same, refusal};
 use crate::googlesql::bind::time::lasting_zone;
-use crate::googlesql::parse::hints;
+use crate::googlesql::parse::expression::column_name;
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::graph::Kind;
@@ -55,8 +55,7 @@ impl Binder<'_> {
         let proto = column.and_then(|named| named.proto.as_deref()).or(self.proto_of(&value.expr));
         let proto = proto.map(str::to_owned);
         let table = column.map_or("", |named| &named.table);
-        let text =
-            name.map_or_else(|| hints::unmarked(&expr.to_string()), |name| name.value.clone());
+        let text = name.map_or_else(|| column_name(expr), |name| name.value.clone());
         let has_tokens = column.is_some_and(|named| named.has_tokens)
             || self.is_property_with_tokens(&value.expr)
             || value.expr.as_column().is_some_and(|column| self.tokens_of(column).is_some());

@@ -11,6 +11,7 @@ use super::items::fields_of;
 use super::scope::{Level, Named};
 use super::select::{GroupBy, Shape};
 use super::{Binder, refusal, refuse_if};
+use crate::googlesql::parse::expression::column_name;
 use crate::syntax::aggregates::is_aggregate;
 use engine::tree::{Col, Expr, Rel};
 use sqlparser::ast::{self, BinaryOperator, ExprWithAlias, Ident, SelectItem, TableFactor};
@@ -145,7 +146,7 @@ impl Binder<'_> {
         };
         let alias = value.alias.as_ref().map(|alias| alias.value.clone());
         let text = || literal.cloned().and_then(ast::Value::into_string);
-        Ok(alias.or_else(text).unwrap_or_else(|| value.expr.to_string()))
+        Ok(alias.or_else(text).unwrap_or_else(|| column_name(&value.expr)))
     }
 
     /// `added` are the names of the columns for the labels and for the values.

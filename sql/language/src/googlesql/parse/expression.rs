@@ -357,7 +357,17 @@ impl VisitorMut for Escapes {
         ControlFlow::Continue(())
     }
 
-    /// `Display` may put a space after a sign, but stored texts have none.
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        Signs.post_visit_expr(expr)
+    }
+}
+
+/// `Display` may put a space after a sign, but stored texts and the names of columns have none.
+struct Signs;
+
+impl VisitorMut for Signs {
+    type Break = ();
+
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         if let Expr::UnaryOp {
             op: op @ (UnaryOperator::Minus | UnaryOperator::BitwiseNot),
@@ -368,6 +378,13 @@ impl VisitorMut for Escapes {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// The name of a column that has this value and no alias. A stored view may refer to it.
+pub(crate) fn column_name(expr: &Expr) -> String {
+    let mut expr = expr.clone();
+    let _ = walk::visit_mut(&mut expr, &mut Signs);
+    super::hints::unmarked(&expr.to_string())
 }
 
 /// Reads a stored `~a * b` as `~(a * b)`, like the releases that wrote it, because keys may depend
