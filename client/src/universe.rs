@@ -1,6 +1,6 @@
 //! A universe in one process: its servers, the transport between them, and the database.
 
-use crate::clocks::{ClockChangeError, Clocks, NodeClock, Whose};
+use crate::clocks::{Clocks, NodeClock, Whose};
 use crate::error::OpenError;
 use crate::faults::{Faults, Faulty};
 use crate::folder::{Description, Folder};
@@ -18,7 +18,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
-use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
+use truetime::spec::{ClockSpec, ClockSpecs};
 use truetime::{Timestamp, TrueTime};
 use txn::client::network::Network;
 use txn::client::{Client, ClientConfig, SharedLayout};
@@ -44,7 +44,6 @@ pub struct Builder {
     retention: Option<Duration>,
     pub(crate) clocks: ClockSpecs,
     clock_faults_allowed: bool,
-    clock_wait: Option<Duration>,
     on_wait: Option<fn(&str)>,
     caches: CacheLimits,
 }
@@ -69,24 +68,11 @@ impl Builder {
         self
     }
 
-    /// Sets the clock for all nodes and clients without a setting of their own (default: the host's
+    /// Sets the clock for all nodes and clients (default: the host's
     /// clock, ε 50 µs). Each node opens its own instance of the clock, and the clients share
     /// another one.
     pub fn clock(mut self, spec: ClockSpec) -> Builder {
         self.clocks.all = spec;
-        self
-    }
-
-    /// Sets the clock of one node.
-    pub fn node_clock(mut self, node: NodeId, spec: ClockSpec) -> Builder {
-        self.clocks.nodes.insert(node.0, spec);
-        self
-    }
-
-    /// Sets the clock used by the clients, and by every other part of the process that is not a
-    /// node.
-    pub fn client_clock(mut self, spec: ClockSpec) -> Builder {
-        self.clocks.client = Some(spec);
         self
     }
 
@@ -96,16 +82,9 @@ impl Builder {
         self
     }
 
-    /// Allows [`Universe::set_clock`] to inject faults into simulated clocks (off by default).
+    /// Allows [`Clocks::set`] to inject faults into simulated clocks (off by default).
     pub fn allow_clock_faults(mut self, allowed: bool) -> Builder {
         self.clock_faults_allowed = allowed;
-        self
-    }
-
-    /// Sets how long to wait for the clocks to get error bounds when the universe is opened
-    /// (default 15 s).
-    pub fn clock_wait(mut self, limit: Duration) -> Builder {
-        self.clock_wait = Some(limit);
         self
     }
 
@@ -244,8 +223,7 @@ impl Universe {
         }
         let clocks =
             Clocks::open(&builder.clocks, description.replicas, builder.clock_faults_allowed)?;
-        let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);
-        clocks.wait(limit, builder.on_wait).await?;
+        clocks.wait(CLOCK_WAIT_DEFAULT, builder.on_wait).await?;
         let folders = (1..=description.replicas).map(|node| folder.node(node)).collect();
         let key = folder.certificate_key()?;
         let engines = open_engines(folders)?;
@@ -368,18 +346,9 @@ impl Universe {
         self.clocks.all()
     }
 
-    /// Returns a handle to the clocks, for reading them from other tasks.
+    /// Returns a handle to the clocks, with which other tasks can read and change them.
     pub fn clock_handle(&self) -> Clocks {
         self.clocks.clone()
-    }
-
-    /// Changes a simulated clock's faults while the universe is running.
-    ///
-    /// # Errors
-    /// See [`ClockChangeError`]. For example, the universe was opened without
-    /// [`Builder::allow_clock_faults`].
-    pub fn set_clock(&self, whose: Whose, change: &ClockChange) -> Result<(), ClockChangeError> {
-        self.clocks.set(whose, change)
     }
 
     /// The transport to the servers, for tests that add a network.

@@ -52,7 +52,7 @@ impl ConsolePort {
         let console = Console::new(universe, recorder, guard, settings);
         let served = console.clone();
         let serving = port.serve(|listener| {
-            served.serve(rpc::connections_with(
+            served.serve(rpc::connections(
                 listener,
                 security,
                 Arc::new(|| Clients::Browsers),

@@ -58,7 +58,7 @@ pub fn serve_spanner_api(
     // U10: with users, a token can replace the certificate.
     let clients =
         move || if clients.has_users() { Clients::MaybeCertified } else { Clients::Certified };
-    let connections = rpc::connections_with(listener, security, Arc::new(clients), limit);
+    let connections = rpc::connections(listener, security, Arc::new(clients), limit);
     async move { gateway.serve_connections(connections, Caller::refusal_reason, close).await }
         .boxed()
 }

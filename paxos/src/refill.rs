@@ -7,7 +7,7 @@
 //!     │ Chunk … ──────────────────────────▶ │ installs it, and keeps its log
 //!     │ ◀── Accepted(applied)               │
 //! ```
-//! Leaders number their snapshots from 1, so an older leader ignores the request.
+//! Leaders number their snapshots from 1, so they can tell the request from an acknowledgement.
 
 use crate::message::{Message, Output, Payload, SnapshotId};
 use crate::replica::{Replica, Role};

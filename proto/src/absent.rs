@@ -27,3 +27,17 @@ pub(crate) fn keys(writes: &[Write], absent: &[u32]) -> Result<Vec<Key>, Error> 
     };
     absent.iter().map(key).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condition_on_missing_writes_is_refused() {
+        let writes = ["a", "b", "c"].map(|key| Write { key: key.into(), value: None });
+        assert_eq!(keys(&writes, &[0, 2]), Ok(vec!["a".into(), "c".into()]));
+        for absent in [&[3][..], &[u32::MAX], &[1, 0], &[1, 1], &[u32::MAX, 0]] {
+            assert!(matches!(keys(&writes, absent), Err(Error::InvalidArgument(_))), "{absent:?}");
+        }
+    }
+}

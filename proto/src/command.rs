@@ -56,8 +56,7 @@ pub enum Command {
         /// The attempts.
         txns: Vec<TxnId>,
     },
-    /// Like `Prepare`, for writes with [stamps](crate::stamp) (C3). Requires level 3, or level 4 if
-    /// a key contains a stamp.
+    /// Like `Prepare`, for writes with [stamps](crate::stamp) (C3).
     PrepareStamped(PrepareRecord, Vec<Stamps>),
 }
 

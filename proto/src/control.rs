@@ -73,10 +73,10 @@ pub enum ControlRequest {
         to: NodeId,
     },
     /// Raises the universe's level, which is the highest level at which programs may write data
-    /// (E3). Rejected if any node does not support the new level. Requires level 2.
+    /// (E3). Rejected if any node does not support the new level.
     Raise(u32),
     /// *Any.* Raises the level of the node's data folder before any data at that level arrives
-    /// (E4). Sent by the root group's leader. Requires level 2.
+    /// (E4). Sent by the root group's leader.
     NameLevel(u32),
 }
 
@@ -93,7 +93,7 @@ pub enum ControlReply {
     Groups(Vec<GroupStatus>),
     /// The reply to `Locks`.
     Locks(String),
-    /// The reply to `Join` if the node is admitted.
+    /// The reply of 0.1.6 to `Join`, if its universe has level 1.
     Joined(Box<Joined>),
     /// The reply to `Join` or `Heartbeat` if the universe rejects the node. Retrying does not help.
     Refused {
@@ -109,7 +109,7 @@ pub enum ControlReply {
     /// The request has been carried out, or the work has started. Use `Node`, `Groups` or `Map` to
     /// track its progress.
     Done,
-    /// The reply to `Join` if the universe's level is above 1. Requires level 2.
+    /// The reply to `Join` if the node is admitted.
     JoinedAt {
         /// The same content as in `Joined`.
         joined: Box<Joined>,

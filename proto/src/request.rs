@@ -53,7 +53,7 @@ pub enum ReadSet {
         resume: Option<(Key, Timestamp)>,
     },
     /// Split points, which are keys that divide a range into roughly equal parts that a client can
-    /// read in parallel. No rows are read. Not supported for locking reads. Requires level 4.
+    /// read in parallel. No rows are read. Not supported for locking reads.
     Cuts {
         /// The range. The group need not hold all of it.
         range: KeyRange,
@@ -61,7 +61,7 @@ pub enum ReadSet {
         parts: u32,
     },
     /// The approximate on-disk size of a range, including old versions. Not supported for locking
-    /// reads. Requires level 4.
+    /// reads.
     Size(KeyRange),
 }
 

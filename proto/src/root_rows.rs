@@ -40,7 +40,7 @@
 //! The letters `n` to `t` are reserved for `tables::catalog`, because the catalog is read as a
 //! single range.
 //!
-//! Do not add a new kind of row under `u`: the first release rejects the whole map if it finds an
+//! Do not add a new kind of row under `u`: a server rejects the whole map if it finds an
 //! unknown kind there. Give a new kind its own first letter.
 
 use crate::keys::Key;

@@ -13,7 +13,7 @@ use crate::{Command, Key, KeyRange, TxnId, root_rows};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The first byte of a step, without and with records. An older program reports it as newer (E5).
+/// The first byte of a step, without and with records.
 const VERSION: u8 = 3;
 const RECORDS_VERSION: u8 = 4;
 

@@ -46,7 +46,7 @@ impl Peer {
 /// See the [module documentation](self). The figures change only in [`update`](Self::update).
 #[derive(Debug)]
 pub(crate) struct Pacer {
-    /// The length of the votes of older programs, and the shortest one.
+    /// The length of the shortest vote.
     base_ms: u64,
     heartbeat_ms: u64,
     peers: BTreeMap<NodeId, Peer>,
@@ -102,14 +102,10 @@ impl Pacer {
         self.measured_ms = measured.map(|peer| millis(peer.measured.get())).max().unwrap_or(0);
         let told = self.peers.values().filter_map(|peer| Some(peer.pace?.round_trip_ms.into()));
         self.round_trip_ms = told.fold(self.measured_ms, u64::max).min(millis(ROUND_TRIP_MAX));
-        self.lease_ms = self.base_ms;
-        // An older leader would not count longer votes. They would only delay its successor.
-        if self.peers.values().all(|peer| peer.pace.is_some()) {
-            let width_ms = if self.has_cluster_time { now.epsilon_us() / 250 } else { 0 };
-            let needed_ms = 2 * self.round_trip_ms + width_ms + self.heartbeat_ms;
-            self.lease_ms = self.base_ms.max(self.wanted_ms).max(needed_ms);
-            self.longest_ms = self.longest_ms.max(self.lease_ms);
-        }
+        let width_ms = if self.has_cluster_time { now.epsilon_us() / 250 } else { 0 };
+        let needed_ms = 2 * self.round_trip_ms + width_ms + self.heartbeat_ms;
+        self.lease_ms = self.base_ms.max(self.wanted_ms).max(needed_ms);
+        self.longest_ms = self.longest_ms.max(self.lease_ms);
     }
 
     /// The pace for messages whose shortest vote lasts `vote_ms`.
@@ -138,11 +134,11 @@ mod tests {
     use super::*;
     use proto::GroupId;
 
-    /// Returns the lease after a message with this round trip. `None` stands for an older program.
-    fn lease_ms(pacer: &mut Pacer, at_s: u64, from: u32, round_trip_ms: Option<u32>) -> u64 {
+    /// Returns the lease after a message with this round trip.
+    fn lease_ms(pacer: &mut Pacer, at_s: u64, from: u32, round_trip_ms: u32) -> u64 {
         let at = Timestamp::from_micros(at_s * 1_000_000);
         let message = Message::AskMinNext { group: GroupId(1), at };
-        let pace = round_trip_ms.map(|round_trip_ms| Pace { vote_ms: 500, round_trip_ms });
+        let pace = Some(Pace { vote_ms: 500, round_trip_ms });
         pacer.hear(Interval::new(at, at), NodeId(from), &Envelope { message, pace, run: None });
         pacer.update(Interval::new(at, at));
         pacer.lease_ms
@@ -154,21 +150,20 @@ mod tests {
         let mut lease_after = |times_ms: [u64; 2]| {
             let [sent, at] = times_ms.map(|ms| Timestamp::from_micros(1_000 * (100_000 + ms)));
             pacer.peers.entry(NodeId(2)).or_default().measure(sent, at);
-            lease_ms(&mut pacer, 101, 2, Some(0))
+            lease_ms(&mut pacer, 101, 2, 0)
         };
         assert_eq!([[0, 900], [100, 900], [900, 1_300]].map(&mut lease_after), [500, 500, 900]);
     }
 
     #[test]
-    fn votes_grow_with_the_distance_but_not_beside_an_older_program() {
+    fn votes_grow_with_the_distance() {
         let pacer = &mut Pacer::new(&Settings::default());
-        assert_eq!(lease_ms(pacer, 100, 2, Some(150)), 500);
-        assert_eq!(lease_ms(pacer, 101, 2, Some(400)), 900);
+        assert_eq!(lease_ms(pacer, 100, 2, 150), 500);
+        assert_eq!(lease_ms(pacer, 101, 2, 400), 900);
         assert_eq!(pacer.pace(900).round_trip_ms, 0, "a figure of a peer is not passed on");
-        assert_eq!(lease_ms(pacer, 102, 3, None), 500);
-        assert_eq!(lease_ms(pacer, 103, 3, Some(u32::MAX)), 2_100);
-        assert_eq!(lease_ms(pacer, 200, 2, Some(1)), 500);
+        assert_eq!(lease_ms(pacer, 103, 3, u32::MAX), 2_100);
+        assert_eq!(lease_ms(pacer, 200, 2, 1), 500);
         pacer.wanted_ms = 3_000;
-        assert_eq!(lease_ms(pacer, 201, 2, Some(400)), 3_000);
+        assert_eq!(lease_ms(pacer, 201, 2, 400), 3_000);
     }
 }

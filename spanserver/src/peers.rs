@@ -10,8 +10,6 @@
 //! contradict each other, however long the call takes.
 //!
 //! Each node probes every other, and connects anew for every fourth call.
-//!
-//! A node of an earlier release sends no probes, and contradicts nobody.
 
 use crate::disks::{Full, Shortage};
 use crate::meta;
@@ -67,8 +65,7 @@ pub struct Vitals {
     pub keeps_clock: bool,
     /// Whether the free space of the disk is below the reserve.
     pub is_full: bool,
-    /// Whether it has no room for the rows of its portions (Z22). Earlier releases do not say.
-    #[serde(default)]
+    /// Whether it has no room for the rows of its portions (Z22).
     pub is_starved: bool,
 }
 
@@ -76,9 +73,8 @@ pub struct Vitals {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Probe {
-    /// The receiver. Another node may have its address by now. Earlier releases name none.
-    #[serde(default)]
-    to: Option<NodeId>,
+    /// The receiver. Another node may have its address by now.
+    to: NodeId,
     run: Run,
     vitals: Vitals,
     /// What the sender knows about the receiver's disk.
@@ -179,7 +175,7 @@ impl Peers {
     pub fn probe(&self, to: NodeId, vitals: Vitals) -> Probe {
         let peer = self.peers.get(&to);
         Probe {
-            to: Some(to),
+            to,
             run: self.run,
             vitals,
             seen: peer.and_then(|peer| peer.seen),
@@ -194,7 +190,7 @@ impl Peers {
         if from == node {
             return false;
         }
-        let is_ours = probe.to == Some(node) || has_fault(plants::RECEIVER_UNNAMED);
+        let is_ours = probe.to == node || has_fault(plants::RECEIVER_UNNAMED);
         let probe = &Probe { seen: probe.seen.filter(|_| is_ours), ..*probe };
         let me = self.run.id;
         let Some(peer) = self.hear(from, probe) else { return false };

@@ -38,11 +38,11 @@ pub(crate) enum Piece {
     Retention(Retention),
     /// The oldest timestamp at which the version history is complete.
     Horizon(Timestamp),
-    /// The stamps of a prepared transaction. Requires level 3.
+    /// The stamps of a prepared transaction.
     Stamps(TxnId, Vec<Stamps>),
-    /// The record of staged portions, which are among the versions. Requires level 7.
+    /// The record of staged portions, which are among the versions.
     Staged(TxnId, Staged),
-    /// The record of one of them. It follows the former. Requires level 8.
+    /// The record of one of them. It follows the former.
     Portion(TxnId, u32, PortionRecord),
 }
 

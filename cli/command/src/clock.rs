@@ -87,7 +87,7 @@ fn named(specs: &ClockSpecs) -> Vec<(String, &ClockSpec)> {
     named
 }
 
-/// The `--allow-clock-faults` flag, which permits [`client::Universe::set_clock`].
+/// The `--allow-clock-faults` flag, which permits faults to be injected into a running clock.
 #[derive(Debug, Default, Args)]
 pub struct Faults {
     /// Allow changes that make simulated clocks wrong while the universe runs (for tests only).

@@ -59,7 +59,7 @@ macro_rules! wait_until {
 }
 
 fn set(universe: &Universe, whose: Whose, change: &ClockChange) {
-    universe.set_clock(whose, change).expect("simulated clocks may be changed here");
+    universe.clock_handle().set(whose, change).expect("simulated clocks may be changed here");
 }
 
 fn status_of(universe: &Universe, whose: Whose) -> Status {
@@ -231,7 +231,7 @@ async fn nodes_with_a_clock_bound_report_their_status() {
     let refused = Universe::builder().clock(CLOCK.parse().unwrap());
     drop(universe);
     let strict = refused.open(folder.path()).await.expect("it opens again");
-    let change = strict.set_clock(Whose::Client, &ClockChange::drift(1));
+    let change = strict.clock_handle().set(Whose::Client, &ClockChange::drift(1));
     assert_eq!(change, Err(client::ClockChangeError::NotAllowed));
     strict.close();
 }

@@ -194,7 +194,7 @@ fn finished_already(folder: &Path) -> BackupError {
 }
 
 /// The name of the file that records a part. The mark keeps it apart from those of a discarded
-/// backup. Older programs take it for a stray part, and remove it.
+/// backup.
 fn note_name(about: &About, number: usize) -> String {
     format!("{PART}{number:06}.{:016x}", about.mark)
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use txn::client::{ReadWrite, TimestampBound};
 
-/// The lengths that a universe may choose. Older programs count on the shortest.
+/// The lengths that a universe may choose.
 const LEASE_MS: RangeInclusive<u64> = 500..=30_000;
 /// How often a server reads the setting.
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -41,8 +41,7 @@ pub struct PaceReport {
     #[serde(default)]
     pub time: Option<truetime::cluster::Overview>,
     /// The read requests that the node has answered since its start.
-    #[serde(default)]
-    pub reads: Option<u64>,
+    pub reads: u64,
 }
 
 fn key() -> Key {
@@ -111,7 +110,7 @@ impl Inner {
             lease_ms: self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0),
             round_trips: measured.into_iter().flatten().collect(),
             time: self.root.time.as_ref().map(|time| time.overview()),
-            reads: Some(self.node.meters().await.reads.count()),
+            reads: self.node.meters().await.reads.count(),
         }
     }
 }

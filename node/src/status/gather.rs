@@ -140,7 +140,7 @@ where
     let asked = Vec::from_iter(nodes.iter().map(|node| ask(*node, later(*node).collect())));
     for (from, report) in nodes.into_iter().zip(join_all(asked).await) {
         let Some(PaceReport { lease_ms, round_trips, time, reads }) = report else { continue };
-        cluster.reads.extend(reads.map(|count| (from, count)));
+        cluster.reads.insert(from, reads);
         cluster.time =
             cluster.time.take().into_iter().chain(time).max_by_key(|view| view.answering.len());
         cluster.lease = cluster.lease.max(Some(Duration::from_millis(lease_ms)));

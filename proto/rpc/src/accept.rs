@@ -65,21 +65,12 @@ pub(crate) enum Plaintext {
     Http,
 }
 
-/// Accepts connections on a port that serves another crate's protocol. With TLS, each client must
-/// have a certificate from the universe's certificate authority.
+/// Accepts connections on a port that serves another crate's protocol. With TLS, `clients`
+/// decides for each handshake who may connect.
 ///
 /// Several ports can share a `limit`. A connection over the limit stays open briefly, and during
 /// that time the server must answer its requests with [`Caller::refusal_reason`].
 pub fn connections(
-    listener: TcpListener,
-    security: Security,
-    limit: Arc<ConnectionLimit>,
-) -> impl Items<Item = io::Result<Accepted>> + Send {
-    connections_with(listener, security, certified(), limit)
-}
-
-/// Like [`connections`], but `clients` decides for each handshake who may connect.
-pub fn connections_with(
     listener: TcpListener,
     security: Security,
     clients: Arc<dyn Fn() -> Clients + Send + Sync>,
@@ -361,7 +352,12 @@ mod tests {
     async fn an_accepted_connection_probes_its_peer() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("it is bound");
-        let mut all = Box::pin(connections(listener, Security::Plaintext, ConnectionLimit::new(1)));
+        let mut all = Box::pin(connections(
+            listener,
+            Security::Plaintext,
+            certified(),
+            ConnectionLimit::new(1),
+        ));
         let mut client = TcpStream::connect(address).await.expect("it listens");
         client.write_all(b"GET").await.expect("sent");
         let accepted = all.next().await.expect("a connection").expect("no error");
@@ -376,7 +372,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("it is bound");
         let limit = ConnectionLimit::new(usize::MAX);
-        let _all = connections(listener, Security::Plaintext, limit.clone());
+        let _all = connections(listener, Security::Plaintext, certified(), limit.clone());
         let mut silent = Vec::new();
         while silent.len() <= HANDSHAKES_MAX {
             silent.push(TcpStream::connect(address).await.expect("it listens"));

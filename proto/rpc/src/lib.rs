@@ -71,7 +71,6 @@ mod socket;
 mod stream;
 pub mod trace;
 
-pub use accept::connections_with;
 pub use accept::{Accepted, connections};
 pub use connection::{CallError, Connections};
 pub use dial::Target;

@@ -196,12 +196,7 @@ impl Judgement {
         self.classified.iter().map(move |one| writer.write(one))
     }
 
-    /// Returns up to `most` stories for each kind of anomaly.
-    pub fn stories_of_each(&self, most: usize) -> impl Iterator<Item = Story> {
-        self.cycles_of_each(most).map(|(story, _)| story)
-    }
-
-    /// Like [`stories_of_each`](Judgement::stories_of_each), with the cycle of each story.
+    /// Returns up to `most` stories for each kind of anomaly, each with its cycle.
     pub fn cycles_of_each(&self, most: usize) -> impl Iterator<Item = (Story, Cycle)> {
         let writer = self.writer();
         let mut counts: BTreeMap<Anomaly, usize> = BTreeMap::new();

@@ -5,7 +5,6 @@
 
 use super::{Outbound, spawn};
 use crate::envelope::Envelope;
-use crate::server::Message;
 use proto::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -31,7 +30,7 @@ impl LongMessages {
         let left = waiting.clone();
         spawn(format!("{node}-messages"), move || {
             for (to, message) in messages {
-                outbound.post(to, message);
+                outbound.send(to, message);
                 left.fetch_sub(1, Ordering::Release);
             }
         });
@@ -40,17 +39,13 @@ impl LongMessages {
 }
 
 impl Outbound for LongMessages {
-    fn send(&self, to: NodeId, message: Message) {
-        self.post(to, message.into());
-    }
-
-    fn post(&self, to: NodeId, envelope: Envelope) {
+    fn send(&self, to: NodeId, envelope: Envelope) {
         let message = &envelope.message;
         // Log entries must stay in order, so short entries also go through the queue while it has a
         // backlog.
         let at_once = || !message.is_long() && self.waiting.load(Ordering::Acquire) == 0;
         if message.overtakes() || at_once() {
-            return self.direct.post(to, envelope);
+            return self.direct.send(to, envelope);
         }
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let _ = self.queue.send((to, envelope)); // the thread lives as long as this sender
@@ -60,7 +55,7 @@ impl Outbound for LongMessages {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::LONG_BYTES;
+    use crate::server::{LONG_BYTES, Message};
     use parking_lot::Mutex;
     use paxos::{Accept, Entry, Payload, Position};
     use proto::{Ballot, GroupId, Seat, Slot};
@@ -75,7 +70,7 @@ mod tests {
     }
 
     impl Outbound for Slow {
-        fn send(&self, _: NodeId, message: Message) {
+        fn send(&self, _: NodeId, Envelope { message, .. }: Envelope) {
             if message.is_long() {
                 self.go_on.lock().recv().unwrap();
             }
@@ -114,7 +109,7 @@ mod tests {
         let slow = Slow { sent: Mutex::new(sent), go_on: Mutex::new(gate) };
         let messages = LongMessages::new(NodeId(1), Arc::new(slow));
         for bytes in [Some(1), Some(LONG_BYTES), Some(2), None] {
-            messages.send(NodeId(2), accept(bytes));
+            messages.send(NodeId(2), accept(bytes).into());
         }
         let next = || order.recv().unwrap();
         assert_eq!([next(), next()], [Some(1), None]);
@@ -123,7 +118,7 @@ mod tests {
         while messages.waiting.load(Ordering::Acquire) > 0 {
             std::thread::yield_now();
         }
-        messages.send(NodeId(2), accept(Some(3)));
+        messages.send(NodeId(2), accept(Some(3)).into());
         assert_eq!(next(), Some(3));
     }
 }

@@ -42,7 +42,6 @@ pub use meters::Meters;
 pub use node::{Node, NodeConfig, NodeStats};
 
 use crate::envelope::Envelope;
-use crate::server::Message;
 use crate::storage::StorageError;
 use proto::request::Reply;
 use proto::{Error, NodeId};
@@ -68,12 +67,7 @@ pub fn readers_for_all_cores() -> usize {
 pub trait Outbound: Send + Sync {
     /// Sends a message without blocking. The message is lost if it cannot be sent now, or if the
     /// node is not running.
-    fn send(&self, to: NodeId, message: Message);
-
-    /// Like [`send`](Self::send), with the sender's pace. Without that, leases keep their length.
-    fn post(&self, to: NodeId, envelope: Envelope) {
-        self.send(to, envelope.message);
-    }
+    fn send(&self, to: NodeId, envelope: Envelope);
 }
 
 /// The channel through which the server returns the reply to a request.

@@ -9,7 +9,7 @@ use super::threads::{Plan, Threads};
 use super::verification::Verification;
 use super::{INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper};
 use crate::disks::{Full, Space};
-use crate::server::{Message, Server};
+use crate::server::Server;
 use crate::storage::{Engine, StorageError};
 use crate::{Envelope, Places, Settings};
 use crossbeam::channel::{self, Receiver, Sender};
@@ -121,11 +121,7 @@ struct Neighbours {
 }
 
 impl Outbound for Neighbours {
-    fn send(&self, to: NodeId, message: Message) {
-        self.post(to, message.into());
-    }
-
-    fn post(&self, to: NodeId, envelope: Envelope) {
+    fn send(&self, to: NodeId, envelope: Envelope) {
         if let Some(peer) = self.others.get(&to).and_then(Weak::upgrade) {
             peer.deliver(self.from, envelope);
         }
@@ -179,7 +175,7 @@ impl Shared {
         if to == self.node {
             self.enqueue(to, envelope);
         } else if let Some(outbound) = self.outbound.read().as_ref() {
-            outbound.post(to, envelope);
+            outbound.send(to, envelope);
         }
     }
 
@@ -308,11 +304,6 @@ impl Node {
 
     /// Receives a message from another node, whose identity the caller has verified. The message
     /// may be dropped under load.
-    pub fn deliver(&self, from: NodeId, message: Message) {
-        self.receive(from, message.into());
-    }
-
-    /// Like [`deliver`](Self::deliver), with the sender's pace.
     pub fn receive(&self, from: NodeId, envelope: Envelope) {
         self.shared.deliver(from, envelope);
     }

@@ -171,11 +171,6 @@ impl Database {
         self.engine.memory.set_limit(bytes);
     }
 
-    /// The number of bytes that currently count towards [the limit](Self::set_query_memory_limit).
-    pub fn query_memory_used(&self) -> usize {
-        self.engine.memory.used()
-    }
-
     /// The number of table rows that queries in this process have read. The shell uses it to show
     /// query progress.
     pub fn rows_read(&self) -> u64 {

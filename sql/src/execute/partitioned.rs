@@ -79,7 +79,7 @@ impl Database {
 #[doc(hidden)]
 impl Database {
     /// See [`execute_partitioned`](Self::execute_partitioned).
-    pub fn run_partitioned<'a>(
+    pub(crate) fn run_partitioned<'a>(
         &'a self,
         parsed: &'a Parsed,
         params: &'a Params,
@@ -87,7 +87,7 @@ impl Database {
         self.run_partitioned_as(parsed, params, false)
     }
 
-    /// Like [`run_partitioned`](Self::run_partitioned), perhaps excluded from change streams.
+    /// Like [`execute_partitioned`](Self::execute_partitioned), for a parsed statement that can be excluded from change streams.
     pub fn run_partitioned_as<'a>(
         &'a self,
         parsed: &'a Parsed,

@@ -666,7 +666,7 @@ impl Parsed {
 }
 
 /// Refuses an unknown default time zone. The parser knows no time zones.
-pub fn check_time_zone(ast: &Ast) -> Result<()> {
+pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
     if let Ast::Placement(PlacementCommand::SetOptions(set)) = ast
         && let Some(Some(zone)) = &set.time_zone
     {

@@ -287,7 +287,7 @@ pub(crate) fn given(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> 
 }
 
 /// Refuses to read the commit timestamp that this transaction has written, and does not know yet.
-pub fn refuse_pending(value: &Value) -> Result<()> {
+pub(crate) fn refuse_pending(value: &Value) -> Result<()> {
     if *value != Value::PENDING_COMMIT_TIMESTAMP {
         return Ok(());
     }

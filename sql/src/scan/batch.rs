@@ -39,25 +39,6 @@ pub fn name_in_queries(column: &Column) -> String {
     if column.filling { format!("${}", column.id) } else { column.name.to_lowercase() }
 }
 
-/// Converts values to a batch. `places[i]` is the index of `columns[i]` within each row.
-///
-/// # Errors
-/// `Internal` if a value does not have the type of its column.
-pub fn batch_of(columns: &[Column], places: &[usize], rows: &[Row]) -> Result<RecordBatch> {
-    let mut arrays: Vec<ArrayRef> = Vec::with_capacity(columns.len());
-    for (column, index) in columns.iter().zip(places) {
-        let mut builder = Builder::new(&column.data_type, rows.len());
-        rows.iter().try_for_each(|row| builder.append_value(&row[*index]))?;
-        arrays.push(builder.finish());
-    }
-    let schema = schema_of_columns(columns);
-    // All fields are nullable here, because a row can lack a required value until its defaults and
-    // generated columns are computed.
-    let fields = schema.fields().iter().map(|field| (**field).clone().with_nullable(true));
-    let schema = Arc::new(Schema::new(fields.collect::<Vec<Field>>()));
-    finish(schema, arrays, rows.len())
-}
-
 fn finish(schema: SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
     RecordBatch::try_new_with_options(schema, columns, &options)

@@ -29,20 +29,14 @@ fn keep_clock_advancing(groups: &Arc<Groups>) -> JoinHandle<()> {
     })
 }
 
-/// E2: level 1 programs do not understand job records.
 #[tokio::test]
-async fn a_universe_of_level_1_gets_no_records_of_jobs() {
+async fn a_long_job_gets_a_record() {
     let (groups, database) = database().await;
     let mut s = database.session();
     fill(&mut s).await;
     let records = root_rows::key(root_rows::JOB, b"");
-    let before = groups.rows();
     let clock = keep_clock_advancing(&groups);
-    run_script(&mut s, "DROP TABLE t").await;
-    assert!(groups.rows() < before - ROWS, "the rows and the table are deleted");
-    assert!(!groups.has_written(&records), "the universe has level 1");
-    // Creating an index raises the level, so its job gets a record.
-    fill(&mut s).await;
+    assert!(!groups.has_written(&records));
     run_script(&mut s, "CREATE INDEX ByV ON t (v)").await;
     assert!(groups.has_written(&records), "the job took longer than a second");
     assert_eq!(result_text(&mut s, "SHOW JOBS").await, "", "and has ended");

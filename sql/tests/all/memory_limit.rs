@@ -24,7 +24,7 @@ async fn a_large_query_fails_alone_and_names_the_limit() {
         let expected = "Limit: the query exceeds the memory limit of 2 MiB";
         assert!(refused.starts_with(expected), "{large}: {refused:.200}");
         assert_eq!(small, "1\n2\n3");
-        while database.query_memory_used() > 0 {
+        while database.databases().query_memory().used() > 0 {
             yield_now().await;
         }
     }
@@ -98,9 +98,9 @@ async fn without_a_disk_writes_count_until_their_transaction_ends() {
             count += 1;
             assert!(count < 30, "3 MB of writes have passed the limit");
         }
-        assert!(database.query_memory_used() > 1_500_000);
+        assert!(database.databases().query_memory().used() > 1_500_000);
         assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM t").await, count.to_string());
         run_script(&mut s, end).await;
-        assert_eq!(database.query_memory_used(), 0, "after {end}");
+        assert_eq!(database.databases().query_memory().used(), 0, "after {end}");
     }
 }

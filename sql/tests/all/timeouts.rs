@@ -109,7 +109,7 @@ async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped()
         (format!("SELECT a, COUNT(*) FROM {equal} GROUP BY a"), true),
     ] {
         let result = s.execute(&sql).await.expect(&sql);
-        while database.query_memory_used() == 0 {
+        while database.databases().query_memory().used() == 0 {
             yield_now().await;
         }
         if is_late {
@@ -119,7 +119,7 @@ async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped()
         } else {
             drop(result);
         }
-        while database.query_memory_used() > 0 {
+        while database.databases().query_memory().used() > 0 {
             yield_now().await;
         }
     }
@@ -147,9 +147,9 @@ async fn a_join_that_rejects_all_pairs_stops_when_it_is_dropped() {
             assert!(result.next_batch().now_or_never().is_none(), "{sql}");
             yield_now().await;
         }
-        assert!(database.query_memory_used() > 0, "{sql}");
+        assert!(database.databases().query_memory().used() > 0, "{sql}");
         drop((result, profile));
-        while database.query_memory_used() > 0 {
+        while database.databases().query_memory().used() > 0 {
             yield_now().await;
         }
     }

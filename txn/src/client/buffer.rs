@@ -210,12 +210,12 @@ impl ReadWrite {
     /// is the offset of 8 bytes that are overwritten with the timestamp, as a little-endian i64 in
     /// microseconds. Until the commit, the transaction reads these bytes as they are in `value`.
     ///
-    /// The universe must be at level 3 or higher. [`commit`](Self::commit) checks that the offsets
+    /// [`commit`](Self::commit) checks that the offsets
     /// are ascending and do not overlap, and that there are at most
     /// [`PLACES_MAX`](proto::stamp::PLACES_MAX) of them.
     ///
-    /// An offset with [`IN_KEY`](proto::stamp::IN_KEY) added refers to the key instead, and needs
-    /// level 4. Until the commit, the transaction cannot scan a range that may contain the final
+    /// An offset with [`IN_KEY`](proto::stamp::IN_KEY) added refers to the key instead.
+    /// Until the commit, the transaction cannot scan a range that may contain the final
     /// key.
     pub fn put_stamped(&self, key: Key, value: Value, places: Vec<u32>) {
         let write = Buffered { value: Some(value), places, ..Buffered::default() };

@@ -36,7 +36,7 @@ use rpc::{ConnectionLimit, Connections, Faults, Hello, Security, Versions};
 use spanserver::peers::{Peers, Run};
 use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock, readers_for_all_cores};
 use spanserver::storage::{Engine, Rocks};
-use spanserver::{Envelope, Message, Settings};
+use spanserver::{Envelope, Settings};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -510,11 +510,7 @@ impl Start {
 struct LinkOutbound(Links, Run);
 
 impl Outbound for LinkOutbound {
-    fn send(&self, to: NodeId, message: Message) {
-        self.post(to, message.into());
-    }
-
-    fn post(&self, to: NodeId, mut envelope: Envelope) {
+    fn send(&self, to: NodeId, mut envelope: Envelope) {
         envelope.run = Some(self.1);
         self.0.tell(to, &envelope, envelope.message.overtakes());
     }

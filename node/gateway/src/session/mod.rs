@@ -27,8 +27,7 @@ const REGULAR: &str = "s-";
 /// The number of hexadecimal digits after `m-` or `s-` in a session name. If the session has a
 /// role, `-role` follows.
 const DIGITS: usize = 32;
-/// Begins the digits if the next eight are the prefix of the session's database. In sessions of
-/// older servers, all digits are random.
+/// Begins the digits. The next eight are the prefix of the session's database.
 const HAS_PREFIX: &str = "d47aba5e";
 /// Maximum number of entries in each of the two lists: created sessions and deleted sessions.
 const KNOWN_MAX: usize = 10_000;
@@ -52,14 +51,14 @@ pub(crate) struct Named {
     pub regular: Option<String>,
     /// The role, if the session has one.
     pub role: Option<String>,
-    /// The prefix of the database in which the session was created, if its name tells.
-    prefix: Option<u32>,
+    /// The prefix of the database in which the session was created.
+    prefix: u32,
 }
 
 impl Named {
     /// Whether the session was created in another database, which had or has the same name.
     pub fn is_of_other(&self, database: &sql::Database) -> bool {
-        self.prefix.is_some_and(|own| own != number_of(database.prefix()))
+        self.prefix != number_of(database.prefix())
     }
 
     /// In Cloud Spanner, a session ends with its database. Outside strict mode it goes on.
@@ -119,6 +118,7 @@ impl Sessions {
         let prefix =
             id.get(REGULAR.len()..).and_then(|rest| rest.strip_prefix(HAS_PREFIX)?.get(..8));
         let prefix = prefix.and_then(|digits| u32::from_str_radix(digits, 16).ok());
+        let prefix = prefix.ok_or_else(missing)?;
         if id.starts_with(MULTIPLEXED) {
             return Ok(Named { database, regular: None, role, prefix });
         }

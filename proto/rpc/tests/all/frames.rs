@@ -285,7 +285,9 @@ async fn silence_is_noticed_at_both_ends() {
 async fn a_server_without_frames_is_named_as_too_old() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let to = Target::address(listener.local_addr().expect("bound").to_string());
-    let incoming = rpc::connections(listener, Security::Plaintext, rpc::ConnectionLimit::new(9));
+    let clients = Arc::new(|| rpc::security::Clients::Certified);
+    let incoming =
+        rpc::connections(listener, Security::Plaintext, clients, rpc::ConnectionLimit::new(9));
     let server = tonic::transport::Server::builder().add_routes(Default::default());
     tokio::spawn(server.serve_with_incoming(incoming));
     let answer = connections(Security::Plaintext).control(&to, &ControlRequest::Map, LONG).await;

@@ -3,7 +3,7 @@
 //! ```text
 //! 00000000 'm' database:u32 name      in the root group; JSON
 //! ```
-//! Older programs never read these rows, so the rows need no level. Backups and copies omit them.
+//! Backups and copies omit these rows.
 
 use crate::catalog::spelling::Spellings;
 use crate::catalog::stored::meaning::Conversion;
@@ -45,7 +45,7 @@ pub(crate) struct Record {
     pub is_preparing: bool,
     /// Why the batch has stopped.
     pub failure: Option<Failure>,
-    /// In a stored record, the spellings of each statement. Older programs ignore them.
+    /// In a stored record, the spellings of each statement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spellings: Vec<Spellings>,
     /// Fields written by newer programs.

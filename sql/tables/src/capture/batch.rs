@@ -102,11 +102,6 @@ impl ChangeBatch {
         self.continues
     }
 
-    /// Returns the records.
-    pub fn into_records(self) -> Vec<ChangeRecord> {
-        self.records
-    }
-
     /// The same changes as records.
     pub fn records(&self) -> &[ChangeRecord] {
         &self.records

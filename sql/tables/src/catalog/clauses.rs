@@ -45,8 +45,7 @@ pub enum Deferral {
     Deferred,
 }
 
-/// The clauses of a foreign key other than `ON DELETE CASCADE`. Earlier releases read `RESTRICT` as
-/// `NO ACTION`, as they do in a statement. The other clauses need level 7.
+/// The clauses of a foreign key other than `ON DELETE CASCADE`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conduct {
     /// `ON UPDATE RESTRICT`.

@@ -2,7 +2,7 @@
 
 use super::VectorIndex;
 use super::{Dialect, Options, Search};
-use super::{Index, Table, TableIndex, quoted_name};
+use super::{Index, Table, quoted_name};
 
 /// Formats `name = value, …`. Only numbers and truth values have no quotes.
 pub fn options_text(options: &Options) -> String {
@@ -107,10 +107,6 @@ pub(super) fn written(table: &Table, index: &Index, parent: Option<&str>, gap: &
         parent.map_or(String::new(), |name| format!(", INTERLEAVE IN {}", quoted_name(name)));
     let options = options_clause(&index.options);
     format!("CREATE {kind}INDEX {name} ON {on}{gap}({key}){clauses}{parent}{options}")
-}
-
-pub(super) fn statement(table: &Table, index: &TableIndex, parent: Option<&str>) -> String {
-    written(table, index.definition(), parent, " ")
 }
 
 pub(super) fn vector(name: &str, table: &Table, index: &VectorIndex, gap: &str) -> String {

@@ -88,7 +88,6 @@ pub use spelling::loose;
 pub use statements::{Statements, action};
 pub use stored::meaning::PLAIN_TYPES;
 pub use stored::meaning::is_unit_of_time;
-pub use stored::v1::{Descriptor, TableState};
 pub use stream::Capture;
 pub use stream::SWITCHES as STREAM_SWITCHES;
 pub use stream::Stream;

@@ -1,12 +1,12 @@
 //! A table with its key layout, indexes and column positions.
 
+use super::Catalog;
 use super::definition::{Column, Definition, Interleave};
 use super::index::TableIndex;
 use super::names::quoted_name;
 use super::path::{Path, has_tail, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
-use super::{Catalog, TableState};
 use crate::catalog::formula::{Formulas, InZone};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
@@ -19,7 +19,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
-use truetime::Timestamp;
 
 /// One part of a primary key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,8 +43,6 @@ pub struct Table {
     pub(super) depth: usize,
     /// The level that a program must support to write rows.
     pub(super) needs: u32,
-    /// When the table is in use.
-    pub(crate) state: TableState,
     /// The database's default time zone, which is used to evaluate expressions.
     pub(super) time_zone: Option<Arc<str>>,
     /// The table's expressions, compiled on first use.
@@ -108,7 +105,6 @@ impl Table {
         let rules = OnceLock::new();
         let needs = 1;
         let time_zone = None;
-        let state = TableState::Live { from: Timestamp::MIN };
         Ok(Table {
             definition,
             former,
@@ -118,7 +114,6 @@ impl Table {
             names,
             depth,
             needs,
-            state,
             time_zone,
             rules,
             attached: OnceLock::new(),
@@ -128,11 +123,6 @@ impl Table {
     /// Returns the id.
     pub fn id(&self) -> u32 {
         self.definition.id
-    }
-
-    /// Returns when the table is in use.
-    pub fn state(&self) -> TableState {
-        self.state
     }
 
     /// Returns the name as declared.
@@ -429,12 +419,6 @@ impl Table {
     /// to other tables and to sequences are left out; [`Statements::table`] includes them.
     pub fn create_statement(&self, parent: Option<&str>) -> String {
         Statements::new(&Catalog::default()).create(self, parent, false)
-    }
-
-    /// Returns an index's `CREATE INDEX` statement. `parent` names the table that the index is
-    /// interleaved in.
-    pub fn create_index_statement(&self, index: &TableIndex, parent: Option<&str>) -> String {
-        super::indexes::statement(self, index, parent)
     }
 
     pub(super) fn key_columns(&self, columns: impl Iterator<Item = (usize, bool)>) -> String {

@@ -1,7 +1,7 @@
 //! The maps in which a catalog finds its tables. Successive catalogs share unchanged tables (Z15).
 
 use super::work::pending;
-use super::{Definition, Record, Table, TableState};
+use super::{Definition, Record, Table};
 use crate::encoding::Prefix;
 use crate::{Error, Result};
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +45,6 @@ impl Tables {
         };
         let mut table = Table::new(prefix, definition.clone(), &ancestors(definition, by_id)?)?;
         table.needs = record.needs.write;
-        table.state = TableState::of(record);
         table.time_zone = time_zone.clone();
         let table = Arc::new(table);
         if !is_used {

@@ -166,7 +166,7 @@ pub struct Clauses {
     pub is_loose: bool,
     /// The options of the table, the index, or the column with this name.
     pub options: Vec<(Option<String>, NewOptions)>,
-    /// The record of a batch keeps these apart, so that older programs can read it.
+    /// The record of a batch stores these in a list of its own.
     #[serde(skip)]
     pub spellings: Spellings,
     /// Whether a row deletion policy comes with `ADD`, and so must not replace one. All statements

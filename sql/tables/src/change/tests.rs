@@ -246,7 +246,7 @@ fn columns_change() {
 }
 
 #[test]
-fn types_of_level_3_raise_the_level_of_their_table() {
+fn a_record_stores_every_type() {
     let mut schema = Schema::new();
     let table = |name: &str, data_type, key: &str| {
         Change::CreateTable(CreateTable {

@@ -136,8 +136,7 @@ async fn update(
 
 /// Returns the periods to store after a change, and the longest period.
 ///
-/// If only `main` has a period, no rows are stored. The groups use that period anyway, and level 1
-/// programs do not understand these rows (E2).
+/// If only `main` has a period, no rows are stored, because the groups use that period anyway.
 fn changed(
     before: &Periods,
     current: Duration,

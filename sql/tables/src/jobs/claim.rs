@@ -4,9 +4,6 @@
 //! whenever it records progress. Any worker can take over a job that has no valid claim. If the job
 //! fills an index or computes a column, the new worker resumes at the recorded key. Other jobs
 //! start over.
-//!
-//! Job records need level 2. In a universe at a lower level, progress is kept only in
-//! memory (E2). Two processes may then run the same job, which is harmless (J6).
 
 use super::{Job, Kind, Progress};
 use crate::catalog::{Catalog, Unknown};

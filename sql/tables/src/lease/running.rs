@@ -1,7 +1,7 @@
 //! The jobs that are currently running in this process, with their progress.
 //!
-//! A level 1 universe has no job [records](Progress), so only the process that runs a job knows its
-//! progress.
+//! A job gets its [record](Progress) only after a second. Until then, only the process that runs it
+//! knows its progress.
 
 use crate::catalog::work::Progress;
 use parking_lot::Mutex;

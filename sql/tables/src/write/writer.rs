@@ -115,7 +115,7 @@ impl<'t> Writer<'t> {
         }
     }
 
-    /// Starts recording written rows for [`take_written`](Self::take_written).
+    /// Starts recording written rows for [`take_recorded`](Self::take_recorded).
     pub fn record(&mut self) {
         self.written = Some(Vec::new());
     }
@@ -126,20 +126,10 @@ impl<'t> Writer<'t> {
         (written, self.updates.as_mut().map(std::mem::take).unwrap_or_default())
     }
 
-    /// Takes the recorded rows.
-    pub fn take_written(&mut self) -> Vec<Row> {
-        self.written.take().unwrap_or_default()
-    }
-
     /// Starts recording whether each written row replaces an existing row. `INSERT OR UPDATE` then
     /// always reads before it writes.
     pub fn record_updates(&mut self) {
         self.updates = Some(Vec::new());
-    }
-
-    /// Takes the results of [`record_updates`](Self::record_updates), in write order.
-    pub fn take_updates(&mut self) -> Vec<bool> {
-        self.updates.take().unwrap_or_default()
     }
 
     /// Returns the position of each conflict of [`insert_or_find`](Self::insert_or_find) among its rows.

@@ -658,26 +658,6 @@ impl LockTable {
         })
     }
 
-    /// Whether the transaction would hold at most `max` locks after also locking `spans`. A span
-    /// does not count if one of its locks covers it, in the same mode or a stronger one.
-    pub fn fits(&self, txn: TxnId, spans: &[(Span, Mode)], max: usize) -> bool {
-        self.has_room(txn, &claims(spans.iter().cloned()), max)
-    }
-
-    /// Like [`fits`](Self::fits), for any claims. A further claim on a held span does not count.
-    fn has_room(&self, txn: TxnId, spans: &[(Span, Claim)], max: usize) -> bool {
-        let Some(owner) = self.owners.get(&txn) else { return spans.len() <= max };
-        let tickets = owner.tickets.iter().filter_map(|ticket| self.waiting.get(ticket));
-        let wanted = tickets.map(|waiting| &waiting.rest[..]).chain([spans]);
-        let had = owner.held.len();
-        had + wanted.clone().map(<[_]>::len).sum::<usize>() <= max || {
-            let new = wanted.flatten().filter(|(span, claim)| {
-                self.own_claims(txn, span).next().is_none() && !self.holds(txn, span, claim)
-            });
-            had + new.count() <= max
-        }
-    }
-
     /// The number of transactions that hold locks or wait for them.
     pub fn transactions(&self) -> usize {
         self.owners.len()

@@ -455,9 +455,6 @@ fn a_transaction_counts_each_lock_once() {
     let key = |k: &'static str| (Span::Key(Key::from_static(k.as_bytes())), Claim::SHARED);
     let who = attempt(1, 2);
     both.ask(who, vec![key("a"), key("b")]);
-    assert!(both.table.has_room(who.txn(), &[key("a"), key("b"), key("c")], 3));
-    assert!(!both.table.has_room(who.txn(), &[key("c"), key("d")], 3));
-    assert!(!both.table.has_room(attempt(2, 2).txn(), &[key("a"), key("b")], 1));
     // The range locked for a scan's first page covers the later pages, so they add no locks.
     let page = |start: &'static str| {
         let range = KeyRange { start: Key::from_static(start.as_bytes()), end: Key::new() };
@@ -494,24 +491,6 @@ fn a_report_has_bounded_room() {
     let waiters = &report.spans[0].waiters;
     assert_eq!((waiters.len(), report.waiting), (100, 200));
     assert!(waiters.iter().all(|waiter| waiter.blocked_by.len() == 100));
-}
-
-#[test]
-fn what_a_range_lock_covers_does_not_count() {
-    let mut both = Both::default();
-    let key = |k: &'static str, mode| (Span::Key(Key::from(k)), mode);
-    let range = |prefix: &str, mode| (Span::Range(KeyRange::prefix(prefix.as_bytes())), mode);
-    let who = attempt(2, 2);
-    both.ask(who, vec![range("s", Claim::SHARED), range("x", Claim::EXCLUSIVE)]);
-    let covered = [key("s1", Claim::SHARED), range("s2", Claim::SHARED), key("x1", Claim::SHARED)];
-    assert!(both.table.has_room(who.txn(), &covered, 2));
-    assert!(!both.table.has_room(who.txn(), &[key("s1", Claim::EXCLUSIVE)], 2));
-    // A request that waits for an older transaction counts only its new span.
-    both.ask(attempt(1, 1), vec![key("a", Claim::EXCLUSIVE)]);
-    both.ask(who, [&[key("a", Claim::SHARED)], &covered[..]].concat());
-    assert_eq!(both.table.waiting(), 1);
-    assert!(both.table.has_room(who.txn(), &covered, 3));
-    assert!(!both.table.has_room(who.txn(), &[key("b", Claim::SHARED)], 3));
 }
 
 #[test]

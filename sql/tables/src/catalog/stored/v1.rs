@@ -125,26 +125,6 @@ pub struct Descriptor {
     pub state: TableState,
 }
 
-impl TableState {
-    /// Whether the table is in use at a timestamp, which must not be earlier than the commit of its
-    /// descriptor.
-    pub fn counts_at(self, at: Timestamp) -> bool {
-        match self {
-            TableState::Live { from } => at >= from,
-            TableState::Dropping { until } => at < until,
-        }
-    }
-
-    /// The state of the table in a record. An altered table was in use before the record.
-    pub(crate) fn of(record: &Record) -> TableState {
-        match (&record.before, &record.after) {
-            (_, None) => TableState::Dropping { until: record.from },
-            (None, Some(_)) => TableState::Live { from: record.from },
-            (Some(_), Some(_)) => TableState::Live { from: Timestamp::MIN },
-        }
-    }
-}
-
 impl From<Descriptor> for Record {
     fn from(old: Descriptor) -> Record {
         let key = old.key.iter().filter_map(|part| {

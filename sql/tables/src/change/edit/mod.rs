@@ -1,4 +1,4 @@
-//! The changes that only PostgreSQL's dialect has. The record of a batch with one needs level 7.
+//! The changes that only PostgreSQL's dialect has.
 
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
