@@ -82,7 +82,7 @@ impl Cast<'_> {
         };
         let at = self.persist("a backup", take).await?.about.timestamp;
         let restore = async || {
-            let chain = Chain::open_in(store.clone(), &folder)?;
+            let chain = Chain::open(store.clone(), &folder)?;
             let catalog =
                 chain.rows_in(&store::rows_range(database.prefix())).collect::<Result<_, _>>()?;
             let saved = SavedDatabase { prefix: database.prefix(), catalog, at };

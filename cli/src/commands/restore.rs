@@ -9,7 +9,7 @@ use super::backup::place::{Encryption, Place};
 use super::backup::{Moment, per_second, refused};
 use backup::stores::{catalog, catalog_without_policies};
 use backup::{Chain, text};
-use backup::{open_at, restore_beside};
+use backup::{open_at, restore};
 use clap::Args;
 use client::Universe;
 use command::exit::Exit;
@@ -208,7 +208,7 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
     let progress = ProgressDisplay::new(Some(total));
     let report = reporter(&progress, total);
     let restored = tokio::select! {
-        ended = restore_beside(unused, &client, &catalog, backup, &report) => ended.map_err(refused),
+        ended = restore(unused, &client, &catalog, backup, &report) => ended.map_err(refused),
         () = interrupt::ctrl_c() => {
             let message = "restore interrupted; run the same command again to continue";
             Err(Exit::Interrupted(format!("{message}, with --at {}", text(about.timestamp))))

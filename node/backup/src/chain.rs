@@ -10,7 +10,6 @@
 //! Each backup is sorted by key, so the backups can be merged as they are read. If several backups
 //! contain the same key, the newest one wins. At most one part per backup is held in memory.
 
-use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{check_sizes, manifest, read_part};
 use crate::manifest::{About, Extras, Manifest};
@@ -48,8 +47,6 @@ pub struct Chain {
     about: About,
     /// The backups, starting with the newest and ending with the full backup. Never empty.
     links: Vec<Link>,
-    /// One for each link.
-    extras: Vec<Extras>,
     store: Arc<dyn Store>,
 }
 
@@ -59,21 +56,14 @@ impl Chain {
     ///
     /// # Errors
     /// If the folder has no backup, or if a base is missing or damaged.
-    pub fn open(folder: &Path) -> Result<Chain> {
-        Chain::open_in(Arc::new(Disk), folder)
-    }
-
-    /// Like [`open`](Self::open), for a folder of any store.
-    pub fn open_in(store: Arc<dyn Store>, folder: &Path) -> Result<Chain> {
-        let (manifest, extras) = manifest(&*store, folder)?;
+    pub fn open(store: Arc<dyn Store>, folder: &Path) -> Result<Chain> {
+        let manifest = manifest(&*store, folder)?;
         let about = manifest.about.clone();
-        let (mut links, mut extras) =
-            (vec![Link { folder: folder.to_owned(), manifest }], vec![extras]);
-        while let Some((base, more)) = find_base(&*store, &links[links.len() - 1])? {
+        let mut links = vec![Link { folder: folder.to_owned(), manifest }];
+        while let Some(base) = find_base(&*store, &links[links.len() - 1])? {
             links.push(base);
-            extras.push(more);
         }
-        Ok(Chain { about, links, extras, store })
+        Ok(Chain { about, links, store })
     }
 
     /// Returns the state at an earlier time (Y10).
@@ -88,13 +78,12 @@ impl Chain {
         let later =
             self.links.iter().take_while(|link| link.manifest.about.timestamp >= at).count();
         self.links.drain(..later - 1);
-        self.extras.drain(..later - 1);
         // Users have no history, so those of the last backup before that time count.
-        if let [newest, base, ..] = &mut self.extras[..]
-            && at < self.links[0].manifest.about.timestamp
-            && !base.users.is_empty()
+        if let [newest, base, ..] = &mut self.links[..]
+            && at < newest.manifest.about.timestamp
+            && !base.manifest.extras.users.is_empty()
         {
-            newest.users.clone_from(&base.users);
+            newest.manifest.extras.users.clone_from(&base.manifest.extras.users);
         }
         let levels = self.links.iter().map(|link| link.manifest.about.level);
         let level = levels.max().unwrap_or(self.about.level);
@@ -105,17 +94,17 @@ impl Chain {
     /// The times that can be restored, oldest first.
     pub fn times(&self) -> Vec<RangeInclusive<Timestamp>> {
         let mut times: Vec<RangeInclusive<Timestamp>> = Vec::new();
-        for (link, extras) in self.links.iter().zip(&self.extras).rev() {
-            let end = link.manifest.about.timestamp;
+        for Link { manifest: Manifest { about, extras, .. }, .. } in self.links.iter().rev() {
+            let end = about.timestamp;
             let start = times.pop_if(|_| extras.has_history).map_or(end, |before| *before.start());
             times.push(start..=end);
         }
         times
     }
 
-    /// What the newest manifest has beyond [`Manifest`].
+    /// The extras of the newest backup.
     pub fn extras(&self) -> &Extras {
-        &self.extras[0]
+        &self.links[0].manifest.extras
     }
 
     /// Returns the backup's universe, timestamp and base.
@@ -157,9 +146,9 @@ impl Chain {
     /// # Errors
     /// Returns an error for the first missing or damaged file.
     pub fn check(&self, mut on_progress: impl FnMut(u64)) -> Result<()> {
-        for (link, extras) in self.links.iter().zip(&self.extras) {
+        for link in &self.links {
             for part in &link.manifest.parts {
-                read_part(&*self.store, &link.folder, part, extras)?;
+                read_part(&*self.store, &link.folder, part, &link.manifest.extras)?;
                 on_progress(part.bytes);
             }
         }
@@ -218,7 +207,7 @@ pub(crate) fn outside(at: Timestamp, times: &[RangeInclusive<Timestamp>]) -> Bac
     ))
 }
 
-fn find_base(store: &dyn Store, link: &Link) -> Result<Option<(Link, Extras)>> {
+fn find_base(store: &dyn Store, link: &Link) -> Result<Option<Link>> {
     let About { universe, timestamp, base, .. } = &link.manifest.about;
     let Some(base) = base else { return Ok(None) };
     let fits = |found: &Manifest| {
@@ -228,14 +217,14 @@ fn find_base(store: &dyn Store, link: &Link) -> Result<Option<(Link, Extras)>> {
     // A chain that has moved as a whole needs no search.
     let moved = base.folder.file_name().map(|name| here.with_file_name(name));
     if let Some(folder) = moved.filter(|folder| *folder != base.folder)
-        && let Ok((manifest, extras)) = manifest(store, &folder)
+        && let Ok(manifest) = manifest(store, &folder)
         && fits(&manifest)
     {
-        return Ok(Some((Link { folder, manifest }, extras)));
+        return Ok(Some(Link { folder, manifest }));
     }
     let was = match manifest(store, &base.folder) {
-        Ok((manifest, extras)) if fits(&manifest) => {
-            return Ok(Some((Link { folder: base.folder.clone(), manifest }, extras)));
+        Ok(manifest) if fits(&manifest) => {
+            return Ok(Some(Link { folder: base.folder.clone(), manifest }));
         }
         // A store that fails is not searched, so that the message names the cause.
         Err(error @ BackupError::File { .. }) if here.parent() == base.folder.parent() => {
@@ -247,8 +236,8 @@ fn find_base(store: &dyn Store, link: &Link) -> Result<Option<(Link, Extras)>> {
     let beside = here.parent().and_then(|parent| store.list(parent).ok());
     for folder in beside.into_iter().flatten().map(|(name, _)| here.with_file_name(name)) {
         match manifest(store, &folder) {
-            Ok((manifest, extras)) if fits(&manifest) => {
-                return Ok(Some((Link { folder, manifest }, extras)));
+            Ok(manifest) if fits(&manifest) => {
+                return Ok(Some(Link { folder, manifest }));
             }
             Err(error @ BackupError::Damaged { .. }) => damaged = damaged.or(Some(error)),
             _ => {}
@@ -287,7 +276,8 @@ impl<'a> Cursor<'a> {
 
     fn peek(&mut self) -> Result<Option<&Key>> {
         while self.rows.peek().is_none() {
-            let (link, extras) = (&self.chain.links[self.index], &self.chain.extras[self.index]);
+            let link = &self.chain.links[self.index];
+            let extras = &link.manifest.extras;
             let Some(part) = link.manifest.parts.get(self.next_part) else { return Ok(None) };
             self.next_part += 1;
             if part.rows == 0 {

@@ -17,7 +17,7 @@
 
 use crate::disk::NEW;
 use crate::error::{BackupError, Result, on};
-use crate::manifest::{About, Extras, Manifest, Part, Stored};
+use crate::manifest::{About, Extras, Manifest, Part};
 use crate::part::{Draft, Record, decode, expand};
 use crate::seal;
 use crate::store::Store;
@@ -136,13 +136,13 @@ impl<'a> Folder<'a> {
     }
 
     /// Writes the manifest, which completes a backup without a journal.
-    pub fn seal(&self, stored: &Stored) -> Result<()> {
+    pub fn seal(&self, manifest: &Manifest) -> Result<()> {
         let file = self.path.join(MANIFEST);
         // Some services ignore the condition of `create`.
         if !self.store.has_claims(&self.path) && self.names()?.contains(MANIFEST) {
             return Err(finished_already(&self.path));
         }
-        match self.store.create(&file, seal::text(stored).as_bytes()) {
+        match self.store.create(&file, seal::text(manifest).as_bytes()) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 Err(finished_already(&self.path))
             }
@@ -151,7 +151,7 @@ impl<'a> Folder<'a> {
     }
 
     /// Completes the backup: writes the manifest, and removes the journal.
-    pub fn finish(&self, manifest: &Stored) -> Result<()> {
+    pub fn finish(&self, manifest: &Manifest) -> Result<()> {
         if !self.store.has_claims(&self.path) {
             self.seal(manifest)?;
             // The backup is whole, also in a store that lets nobody delete.
@@ -165,7 +165,7 @@ impl<'a> Folder<'a> {
     }
 
     /// Removes the notes, and the parts of other processes.
-    fn remove_unlisted(&self, manifest: &Stored) -> Result<()> {
+    fn remove_unlisted(&self, manifest: &Manifest) -> Result<()> {
         let listed = BTreeSet::from_iter(manifest.parts.iter().map(|part| part.file.clone()));
         self.names()?
             .difference(&listed)
@@ -203,7 +203,7 @@ fn note_name(about: &About, number: usize) -> String {
 ///
 /// # Errors
 /// If the manifest is missing or damaged.
-pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<(Manifest, Extras)> {
+pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<Manifest> {
     let file = folder.join(MANIFEST);
     let text = match store.get(&file) {
         Err(error) if is_absent(&error) => {
@@ -215,10 +215,7 @@ pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<(Manifest, Ex
         }
         text => on(&file, "read", text)?,
     };
-    let checked = seal::open(&text).and_then(|Stored { about, parts, extras }| {
-        let manifest = Manifest { about, parts };
-        manifest.check().map(|()| (manifest, extras))
-    });
+    let checked = seal::open(&text).and_then(|found: Manifest| found.check().map(|()| found));
     checked.map_err(|what| BackupError::Damaged { file, what })
 }
 

@@ -71,7 +71,6 @@ pub use time::{from_text, text};
 
 pub use disk::Disk;
 pub use manifest::Extras;
-pub use restore::restore_beside;
 pub use restore::unfinished_restore;
 pub use salvaged::write_salvaged;
 pub use schedule::Scheduler;

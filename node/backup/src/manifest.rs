@@ -43,7 +43,7 @@ fn is_first_level(level: &u32) -> bool {
     *level == first_level()
 }
 
-/// What format 3 adds to a manifest.
+/// How the parts of a backup were written, and its users. Formats 1 and 2 have none of this.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Extras {
@@ -78,16 +78,6 @@ impl Extras {
         let history = if self.has_history { ".history" } else { "" };
         format!("{history}{}", if self.is_compressed { ".zst" } else { "" })
     }
-}
-
-/// A manifest as it is stored. Without extras, it has the bytes of a [`Manifest`].
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Stored {
-    pub about: About,
-    pub parts: Vec<Part>,
-    #[serde(default, skip_serializing_if = "Extras::is_plain")]
-    pub extras: Extras,
 }
 
 /// The earlier backup that an incremental backup is based on.
@@ -137,6 +127,9 @@ pub struct Manifest {
     pub about: About,
     /// The backup's files, sorted by key.
     pub parts: Vec<Part>,
+    /// How the parts were written, and the users of the universe.
+    #[serde(default, skip_serializing_if = "Extras::is_plain")]
+    pub extras: Extras,
 }
 
 impl Manifest {
@@ -204,7 +197,7 @@ mod tests {
         let at = Timestamp::from_micros(1_700_000_000_000_001);
         let about = About { universe: "u".into(), timestamp: at, mark: 7, base: None, level: 1 };
         let parts = vec![part("1", "", "b"), part("2", "b", "x"), part("3", "x", "")];
-        let whole = Manifest { about: about.clone(), parts };
+        let whole = Manifest { about: about.clone(), parts, extras: Extras::default() };
         assert_eq!(whole.check(), Ok(()));
         assert_eq!((whole.rows(), whole.bytes()), (6, 300));
         assert_eq!(seal::open(seal::text(&whole).as_bytes()), Ok(whole.clone()));
@@ -213,7 +206,7 @@ mod tests {
             damaged.parts.remove(left_out);
             assert!(damaged.check().is_err(), "without part {left_out}");
         }
-        assert!(Manifest { about, parts: vec![] }.check().is_err());
+        assert!(Manifest { about, parts: vec![], extras: Extras::default() }.check().is_err());
         let mut earlier = whole;
         earlier.about.base = Some(Base { timestamp: at, folder: "x".into() });
         assert!(earlier.check().unwrap_err().contains("later"));

@@ -73,24 +73,11 @@ pub struct Restored {
 
 /// Restores a backup, or resumes an interrupted restore of it. Verify the files first, with
 /// [`Chain::check`]. `on_progress` is called with the number of rows processed so far, out of
-/// [`Chain::rows`].
+/// [`Chain::rows`]. The universe may have one unused database, with the keys `unused`.
 ///
 /// # Errors
 /// See [`BackupError`].
 pub async fn restore(
-    client: &Client,
-    catalog: &Catalog,
-    backup: &Chain,
-    on_progress: &(dyn Fn(u64) + Sync),
-) -> Result<Restored> {
-    restore_beside(None, client, catalog, backup, on_progress).await
-}
-
-/// Like [`restore`], but the universe may have one unused database, with the keys `unused`.
-///
-/// # Errors
-/// See [`BackupError`].
-pub async fn restore_beside(
     unused: Option<KeyRange>,
     client: &Client,
     catalog: &Catalog,

@@ -3,7 +3,7 @@
 use crate::catalog::Catalog;
 use crate::error::Result;
 use crate::folder::Folder;
-use crate::manifest::{About, Extras, Manifest, Stored};
+use crate::manifest::{About, Extras, Manifest};
 use crate::part::PART_BYTES;
 use crate::store::Store;
 use crate::writer::Writer;
@@ -32,13 +32,13 @@ pub fn write_salvaged(
     let is_protected = !read(&KeyRange { end: prefix_end(&start), start })?.rows.is_empty();
     let extras =
         Extras { is_compressed: true, is_salvaged: true, is_protected, ..Extras::default() };
-    let stored = Stored { about, parts: Vec::new(), extras };
-    let mut writer = Writer::new(&folder, catalog, KeyRange::all(), stored, PART_BYTES);
+    let manifest = Manifest { about, parts: Vec::new(), extras };
+    let mut writer = Writer::new(&folder, catalog, KeyRange::all(), manifest, PART_BYTES);
     while let Some(range) = writer.next_range() {
         let page = read(&range)?;
         writer.add(range, page.into())?;
     }
     accept()?;
-    folder.finish(&writer.stored)?;
-    Ok(Manifest { about: writer.stored.about, parts: writer.stored.parts })
+    folder.finish(&writer.manifest)?;
+    Ok(writer.manifest)
 }

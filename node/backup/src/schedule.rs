@@ -14,7 +14,7 @@ use crate::catalog::{Catalog, mark_key};
 use crate::difference;
 use crate::error::{BackupError, Result};
 use crate::folder::{self, Folder};
-use crate::manifest::{About, Base, Stored};
+use crate::manifest::{About, Base, Manifest};
 use crate::plants;
 use crate::series::{
     check_fork, check_owner, expire, folder_of, is_broken, last_shared, newer_than, note_fork,
@@ -67,7 +67,7 @@ fn put(txn: &ReadWrite, row: &Schedule) {
 /// Checks a backup's manifest, and the sizes of its parts. Returns its base.
 fn inspect(store: &dyn Store, target: &Path, backup: Taken) -> Result<Option<Taken>> {
     let path = folder_of(target, backup);
-    let (manifest, _) = folder::manifest(store, &path)?;
+    let manifest = folder::manifest(store, &path)?;
     folder::check_sizes(store, &path, &manifest.parts)?;
     let base = manifest.about.base.map(|base| Taken { at: base.timestamp, ..backup });
     Ok(base.filter(|base| base.at < backup.at))
@@ -170,8 +170,8 @@ impl Scheduler {
     async fn fail(&self, known: &Schedule, error: BackupError) -> Result<bool> {
         let (key, text) = (&schedule::key(&known.name), &error.to_string());
         let note = |txn: ReadWrite| async move {
-            let stored = txn.get(key).await?.as_deref().map(decode).transpose()?;
-            if let Some(row) = stored.filter(|row| (row.id, row.last) == (known.id, known.last)) {
+            let manifest = txn.get(key).await?.as_deref().map(decode).transpose()?;
+            if let Some(row) = manifest.filter(|row| (row.id, row.last) == (known.id, known.last)) {
                 let end =
                     |(node, until)| (node, if node == self.node { Timestamp::MIN } else { until });
                 put(
@@ -271,10 +271,11 @@ impl Scheduler {
         let level = level::needed(client, catalog, &KeyRange::all(), taken.at).await?;
         let (universe, mark) = (universe.clone(), mark_of(taken.at));
         let about = About { universe, timestamp: taken.at, mark, base: base.clone(), level };
-        let stored =
-            Stored { about, parts: Vec::new(), extras: output.extras(client, snapshot).await? };
+        let manifest =
+            Manifest { about, parts: Vec::new(), extras: output.extras(client, snapshot).await? };
         let folder = Folder::lock(&folder_of(&target, taken), &**store)?;
-        let mut writer = Writer::new(&folder, catalog, KeyRange::all(), stored, output.part_bytes);
+        let mut writer =
+            Writer::new(&folder, catalog, KeyRange::all(), manifest, output.part_bytes);
         while let Some(range) = writer.next_range() {
             let found = match &base {
                 Some(base) => difference::history(client, snapshot, &range, base.timestamp)
@@ -285,8 +286,8 @@ impl Scheduler {
             writer.add(range, found)?;
             self.keep_claim(schedule).await?;
         }
-        source::write_mark(client, &writer.stored.about).await?;
-        folder.seal(&writer.stored)
+        source::write_mark(client, &writer.manifest.about).await?;
+        folder.seal(&writer.manifest)
     }
 
     async fn keep_claim(&self, schedule: &mut Schedule) -> Result<()> {
@@ -317,8 +318,8 @@ impl Scheduler {
         let key = &schedule::key(&known.name);
         let update = |txn: ReadWrite| async move {
             let now = self.client.now()?.latest();
-            let stored = txn.get(key).await?.as_deref().map(decode).transpose()?;
-            let ours = stored.filter(|row| row.id == known.id && self.may_claim(row, now));
+            let manifest = txn.get(key).await?.as_deref().map(decode).transpose()?;
+            let ours = manifest.filter(|row| row.id == known.id && self.may_claim(row, now));
             let mut row = ours.ok_or(BackupError::TakenOver)?;
             let before = row.last;
             change(&mut row);

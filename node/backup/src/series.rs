@@ -59,7 +59,7 @@ fn first_finished(
     times: impl Iterator<Item = Timestamp>,
 ) -> Result<Option<Chain>> {
     for at in times {
-        match Chain::open_in(store.clone(), &folder_of(target, Taken { chain, at })) {
+        match Chain::open(store.clone(), &folder_of(target, Taken { chain, at })) {
             Err(BackupError::None { .. }) => {}
             opened => return opened.map(Some),
         }
@@ -72,7 +72,7 @@ fn first_finished(
 /// # Errors
 /// The folder has no backup. A missing or damaged manifest is an error of its chain alone.
 pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Result<Chain>>> {
-    let absent = match Chain::open_in(store.clone(), folder) {
+    let absent = match Chain::open(store.clone(), folder) {
         Err(absent @ BackupError::None { .. }) => absent,
         opened => return Ok(vec![opened]),
     };
@@ -90,7 +90,7 @@ pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Result<Chai
 /// # Errors
 /// The same as [`open_all`], or the time cannot be restored.
 pub fn open_at(store: &Arc<dyn Store>, folder: &Path, at: Option<Timestamp>) -> Result<Chain> {
-    let absent = match (Chain::open_in(store.clone(), folder), at) {
+    let absent = match (Chain::open(store.clone(), folder), at) {
         (Err(absent @ BackupError::None { .. }), _) => absent,
         (opened, Some(at)) => return opened?.at(at),
         (opened, None) => return opened,
@@ -140,7 +140,7 @@ pub(crate) fn check_owner(store: &dyn Store, target: &Path, universe: &str) -> R
     for chain in times_in(store, target)? {
         let other = match manifest(store, &folder_of(target, Taken { chain, at: chain })) {
             Err(error) if is_broken(&error) => continue,
-            found => found?.0.about.universe,
+            found => found?.about.universe,
         };
         if other != universe {
             let target = target.display();
@@ -164,7 +164,7 @@ pub(crate) fn newer_than(
         for at in times.into_iter().rev().filter(|at| *at > known.at) {
             match manifest(store, &folder_of(target, Taken { chain, at })) {
                 Err(error) if is_broken(&error) => {}
-                found => return Ok(Some((Taken { chain, at }, found?.0.about))),
+                found => return Ok(Some((Taken { chain, at }, found?.about))),
             }
         }
     }
@@ -186,7 +186,7 @@ pub(crate) fn last_shared(
         for chain in chains.iter().copied().rev().filter(|own| *own <= chain) {
             match manifest(store, &folder_of(target, Taken { chain, at })) {
                 Err(error) if is_broken(&error) => {}
-                found => base = found?.0.about.base.map(|base| Taken { chain, at: base.timestamp }),
+                found => base = found?.about.base.map(|base| Taken { chain, at: base.timestamp }),
             }
             if base.is_some() {
                 break;
@@ -232,7 +232,7 @@ pub(crate) fn expire(
     for chain in times_in(store, target)?.into_iter().rev().filter(|chain| *chain <= keep_from) {
         let full = folder_of(target, Taken { chain, at: chain });
         let removed = match manifest(store, &full) {
-            Ok((found, _)) if found.about.universe != universe => continue,
+            Ok(found) if found.about.universe != universe => continue,
             Ok(_) if !std::mem::replace(&mut is_covered, true) => continue,
             Err(error) if !is_broken(&error) => Err(error),
             Err(_) if !is_covered => continue,

@@ -10,7 +10,7 @@ use crate::difference::{self, Difference};
 use crate::error::{BackupError, Result};
 use crate::folder::{Folder, UnfinishedBackup};
 use crate::level;
-use crate::manifest::{About, Base, Extras, Manifest, Part, Stored};
+use crate::manifest::{About, Base, Extras, Manifest, Part};
 use crate::part::PART_BYTES;
 use crate::source::{self, PinnedSnapshot};
 use crate::store::Store;
@@ -103,7 +103,7 @@ pub async fn back_up_to(
     let universe =
         name.map_or(wanted.universe.clone(), |name| database::identity(&wanted.universe, name));
     let wanted = &Wanted { universe, ..wanted.clone() };
-    let open = |folder| Chain::open_in(output.store.clone(), folder);
+    let open = |folder| Chain::open(output.store.clone(), folder);
     let base = wanted.since.as_deref().map(open).transpose()?;
     if let Some(base) = &base {
         base.glance()?;
@@ -140,12 +140,12 @@ pub async fn back_up_to(
     let is_same = |part: &&Part| part.file.trim_start_matches(|c| c != '.') == extras.extension();
     parts.truncate(parts.iter().take_while(is_same).count());
 
-    let stored = Stored { about, parts, extras };
-    let mut writer = Writer::new(&folder, catalog, keys, stored, output.part_bytes);
+    let manifest = Manifest { about, parts, extras };
+    let mut writer = Writer::new(&folder, catalog, keys, manifest, output.part_bytes);
     writer.has_journal = true;
     let mut difference = base.as_ref().map(|base| Difference::to(base, remembers));
     let written = async {
-        folder.begin(&writer.stored.about, &writer.stored.parts)?;
+        folder.begin(&writer.manifest.about, &writer.manifest.parts)?;
         let mut rows = 0;
         while let Some(range) = writer.next_range() {
             let snapshot = &pinned.snapshot;
@@ -161,15 +161,16 @@ pub async fn back_up_to(
             on_progress(Progress { rows, bytes: writer.bytes() });
             pinned.renew().await?;
         }
-        source::write_mark(client, &writer.stored.about).await?;
-        folder.finish(&writer.stored)
+        source::write_mark(client, &writer.manifest.about).await?;
+        folder.finish(&writer.manifest)
     };
     let written = written.await;
-    let Stored { about, parts, .. } = writer.stored;
-    if parts.is_empty() || matches!(written, Ok(()) | Err(BackupError::Taken { .. })) {
+    if writer.manifest.parts.is_empty()
+        || matches!(written, Ok(()) | Err(BackupError::Taken { .. }))
+    {
         pinned.release().await;
     }
-    written.map(|()| Manifest { about, parts })
+    written.map(|()| writer.manifest)
 }
 
 /// Returns the unfinished backup in a folder, unless it is discarded. One without a part may have

@@ -5,7 +5,7 @@ use crate::difference::Changes;
 use crate::error::Result;
 use crate::folder::Folder;
 use crate::level;
-use crate::manifest::{Part, Stored};
+use crate::manifest::{Manifest, Part};
 use crate::part::Draft;
 use proto::{Key, KeyRange};
 
@@ -19,7 +19,7 @@ pub(crate) struct Writer<'a> {
     /// The keys to back up.
     keys: KeyRange,
     /// The manifest so far.
-    pub stored: Stored,
+    pub manifest: Manifest,
     /// Whether each part is recorded for a later process.
     pub has_journal: bool,
     part_bytes: usize,
@@ -37,18 +37,18 @@ fn end_of(parts: &[Part]) -> Option<Key> {
 }
 
 impl<'a> Writer<'a> {
-    /// Continues after the parts that `stored` has. A part is closed at `part_bytes`.
+    /// Continues after the parts that `manifest` has. A part is closed at `part_bytes`.
     pub fn new(
         folder: &'a Folder<'a>,
         catalog: &'a Catalog,
         keys: KeyRange,
-        stored: Stored,
+        manifest: Manifest,
         part_bytes: usize,
     ) -> Writer<'a> {
-        let limit = if stored.extras.has_history { HISTORY_PART_BYTES } else { usize::MAX };
+        let limit = if manifest.extras.has_history { HISTORY_PART_BYTES } else { usize::MAX };
         let (next, part_bytes, draft) =
-            (end_of(&stored.parts), part_bytes.min(limit), Draft::default());
-        Writer { folder, catalog, keys, stored, has_journal: false, part_bytes, draft, next }
+            (end_of(&manifest.parts), part_bytes.min(limit), Draft::default());
+        Writer { folder, catalog, keys, manifest, has_journal: false, part_bytes, draft, next }
     }
 
     /// The next keys to read, or `None` after the last.
@@ -64,13 +64,13 @@ impl<'a> Writer<'a> {
 
     /// The size of the backup so far.
     pub fn bytes(&self) -> u64 {
-        self.stored.parts.iter().map(|part| part.bytes).sum::<u64>() + self.draft.len() as u64
+        self.manifest.parts.iter().map(|part| part.bytes).sum::<u64>() + self.draft.len() as u64
     }
 
     /// Adds the rows at the start of the range that [`next_range`](Self::next_range) has returned.
     pub fn add(&mut self, range: KeyRange, mut found: Changes) -> Result<()> {
         // With history, a restore may choose a time before the drop.
-        if !self.stored.extras.has_history {
+        if !self.manifest.extras.has_history {
             found.skip_retired(&range);
         }
         let end = found.resume.unwrap_or(range.end);
@@ -78,7 +78,7 @@ impl<'a> Writer<'a> {
         // always unbounded, even if keys from other databases follow.
         let end = if self.keys.contains(&end) { end } else { Key::new() };
         self.next = (!end.is_empty()).then(|| end.clone());
-        let Stored { about, parts, extras } = &mut self.stored;
+        let Manifest { about, parts, extras } = &mut self.manifest;
         for record in &found.records {
             self.draft.add(record);
             about.level = about.level.max(level::of_record(self.catalog, record));

@@ -1,13 +1,13 @@
 //! Any damage to a backup file is detected, and the error names the file.
 
-use super::{back_up, files, restore_into, wanted, world};
-use crate::{BackupError, Chain};
+use super::{back_up, files, open, restore_into, wanted, world};
+use crate::BackupError;
 use std::fs;
 use std::path::Path;
 
 /// Returns the name of the file that the check reports as damaged or missing, if any.
 fn complaint(folder: &Path) -> Option<String> {
-    let checked = Chain::open(folder).and_then(|chain| chain.check(|_| ()));
+    let checked = open(folder).and_then(|chain| chain.check(|_| ()));
     let file = match checked.err()? {
         BackupError::Damaged { file, .. } | BackupError::Missing { file } => file,
         BackupError::None { folder, .. } => folder.join("backup.json"),
@@ -73,7 +73,7 @@ fn a_missing_link_of_a_chain_is_named() {
     fs::write(&part, &whole).expect("cannot write");
 
     fs::rename(path("tuesday"), path("renamed")).expect("no such folder");
-    assert_eq!(Chain::open(&path("wednesday")).expect("the base was not found").links().len(), 3);
+    assert_eq!(open(&path("wednesday")).expect("the base was not found").links().len(), 3);
     let elsewhere = tempfile::tempdir().expect("no temporary folder");
     fs::rename(path("renamed"), elsewhere.path().join("tuesday")).expect("no such folder");
     let error = restore_into(&super::World::new(1), &path("wednesday"))

@@ -1,12 +1,14 @@
 //! A backup or restore that is killed at any moment and run again has the same result as an
 //! uninterrupted one.
 
-use super::{back_up, back_up_on, catalog, files, in_table, restore_into, value, wanted, world};
+use super::{
+    back_up, back_up_on, catalog, files, in_table, open, restore_into, value, wanted, world,
+};
 use crate::disk::{Disk, NEW};
 use crate::folder::{Folder, manifest};
 use crate::store::Store;
 use crate::tests::memory::World;
-use crate::{BackupError, Chain, Manifest, Wanted, restore};
+use crate::{BackupError, Manifest, Wanted, restore};
 use futures::executor::block_on;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -70,7 +72,7 @@ impl Store for Killed {
 /// Returns the manifest without its random `mark`, and the name and content of every other file.
 /// The journal is left out, because a finished backup does not use it.
 fn contents(folder: &Path) -> (Manifest, Vec<(String, Vec<u8>)>) {
-    let (mut manifest, _) = manifest(&Disk, folder).expect("no manifest");
+    let mut manifest = manifest(&Disk, folder).expect("no manifest");
     manifest.about.mark = 0;
     let name = |path: &Path| {
         path.file_name().expect("a path without a name").to_string_lossy().into_owned()
@@ -144,7 +146,7 @@ fn an_unfinished_backup_is_not_continued_as_another() {
     let disk = Killed { left: AtomicU32::new(6), whole: false };
     back_up_on(disk, &world, &path, &wanted(None)).expect_err("the backup was not killed");
 
-    let error = Chain::open(&path).expect_err("an unfinished backup was opened");
+    let error = open(&path).expect_err("an unfinished backup was opened");
     assert!(error.to_string().contains("no finished backup"), "{error}");
     let other = Wanted { universe: "u2".into(), ..wanted(None) };
     let error =
@@ -174,13 +176,13 @@ fn a_restore_killed_at_any_request_can_be_continued() {
     let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     let at = back_up(&world, &path, &wanted(None)).expect("the backup failed").about.timestamp;
-    let chain = Chain::open(&path).expect("the backup is incomplete");
+    let chain = open(&path).expect("the backup is incomplete");
     let mut late = 0;
     let mut kills = 0;
     for killed_at in 0.. {
         let other = World::new(3);
         let client = other.client(7, killed_at);
-        let first = block_on(restore(&client, &catalog(), &chain, &|_| ()));
+        let first = block_on(restore(None, &client, &catalog(), &chain, &|_| ()));
         if first.is_ok() {
             break;
         }

@@ -54,7 +54,7 @@ fn wanted_of(world: &World, at: Timestamp) -> BTreeMap<Key, Value> {
 
 /// Returns the rows in a backup.
 fn content(folder: &Path) -> BTreeMap<Key, Value> {
-    let chain = Chain::open(folder).expect("the backup is incomplete");
+    let chain = open(folder).expect("the backup is incomplete");
     let rows = chain.rows_from(&Key::new()).map(|row| row.expect("a damaged part"));
     rows.map(|row| (row.key, row.value.expect("a deleted row"))).collect()
 }
@@ -79,9 +79,9 @@ fn back_up_on(
 }
 
 fn restore_into(world: &World, folder: &Path) -> Result<Restored> {
-    let chain = Chain::open(folder)?;
+    let chain = open(folder)?;
     chain.check(|_| ())?;
-    block_on(restore(&world.client(2, u64::MAX), &catalog(), &chain, &|_| ()))
+    block_on(restore(None, &world.client(2, u64::MAX), &catalog(), &chain, &|_| ()))
 }
 
 /// Returns the files in a folder, with their contents.
@@ -89,6 +89,10 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let entries = std::fs::read_dir(folder).expect("not a folder");
     let paths = entries.map(|entry| entry.expect("cannot read").path());
     paths.map(|path| (path.clone(), std::fs::read(path).expect("cannot read"))).collect()
+}
+
+fn open(folder: &Path) -> Result<Chain> {
+    Chain::open(Arc::new(Disk), folder)
 }
 
 #[test]
@@ -161,7 +165,7 @@ fn the_catalogs_of_all_databases_are_found() {
     create(3, 30);
     world.write([(key(4, in_root("t1")), None)]);
     back_up(&world, &later, &wanted(Some(&full))).expect("the backup failed");
-    let chain = Chain::open(&later).expect("the backup is incomplete");
+    let chain = open(&later).expect("the backup is incomplete");
     let (found, damage) = chain.catalogs(&catalog());
     assert!(damage.is_none(), "{damage:?}");
     let found: Vec<_> = found.iter().map(|(at, rows)| (at.last().copied(), rows.len())).collect();
@@ -277,7 +281,7 @@ fn a_damaged_part_hides_only_the_catalogs_near_it() {
     }
     let path = folder.path().join("full");
     let manifest = back_up(&world, &path, &wanted(None)).expect("the backup failed");
-    let chain = Chain::open(&path).expect("the backup is incomplete");
+    let chain = open(&path).expect("the backup is incomplete");
     let damaged = key(2, in_root("t20"));
     let part = manifest.parts.iter().find(|part| !part.is_before(&damaged)).expect("no part");
     std::fs::write(path.join(&part.file), "damaged").expect("cannot write");

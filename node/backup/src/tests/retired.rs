@@ -26,7 +26,7 @@ fn rows_of_chains(pause: Duration) -> [usize; 3] {
         back_up(&world, &path, &wanted(base.replace(path.clone()).as_deref())).unwrap();
         let all = content(&path);
         assert!(all.contains_key(&neighbour) && !all.contains_key(&marker()));
-        let count = Chain::open(&path).unwrap().rows_from(&in_table("0020")).count();
+        let count = open(&path).unwrap().rows_from(&in_table("0020")).count();
         assert_eq!(count, all.range(in_table("0020")..).count());
         count - 1
     })
