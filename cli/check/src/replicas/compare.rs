@@ -14,10 +14,11 @@
 use proto::keys::key_after;
 use proto::staging::{Action, Logged, Step};
 use proto::{GroupId, Key, KeyRange, NodeId, Slot, Value};
+use siphasher::sip::SipHasher13;
 use spanserver::meta::{self, Applied, Recovered};
 use spanserver::storage::{Engine, Pinned, StorageError, VersionPage};
 use std::collections::VecDeque;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -54,7 +55,7 @@ struct Replica<'a> {
     cleared: Vec<KeyRange>,
     versions: Versions<'a>,
     count: u64,
-    digest: DefaultHasher,
+    digest: SipHasher13,
     with: Partner,
     differs: bool,
 }
@@ -109,7 +110,7 @@ pub fn compare(
             cleared: Vec::new(),
             versions: Versions::of(view.as_ref(), group).map_err(on)?,
             count: 0,
-            digest: DefaultHasher::new(),
+            digest: SipHasher13::new(),
             with: Partner::Nothing,
             differs: false,
         });
