@@ -104,7 +104,7 @@ impl Universe {
         }
     }
 
-    /// Asks the root group leader to raise the universe's level to 2.
+    /// Asks the root group leader to raise the universe's level to [`NEXT`].
     async fn raise(&self) -> Result<ControlReply, String> {
         self.order(ControlRequest::Raise(NEXT)).await
     }
@@ -410,24 +410,25 @@ async fn a_replica_that_differs_is_replaced() {
     assert_eq!(engine.get(group, &key, Timestamp::MAX).expect("the disk works"), None);
 }
 
-/// A schema change raises the level on the node that runs it.
+/// A statement that needs a level raises it on the node that runs the statement.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_node_raises_the_level_also_during_an_election() {
     let mut universe = Universe::founded(1).await;
-    for node in 2..=4 {
-        universe.start(node).await.expect("it joins");
+    universe.stop(1).await;
+    for node in 1..=4 {
+        universe.start_reading(NEXT, universe.config(node)).await.expect("it starts");
     }
     let knows_all = async |universe: &Universe| match universe.map(4).await.nodes.len() {
         4 => Ok(()),
         count => Err(format!("{count} nodes")),
     };
     universe.until("n4 has a map", knows_all).await;
-    for server in universe.servers.values() {
-        server.levels().raise(2).await.expect("also without a replica of the root group");
+    for server in universe.servers.values().rev() {
+        server.levels().raise(NEXT).await.expect("also without a replica of the root group");
     }
 
     let mut universe = Universe::founded(1).await;
     universe.stop(1).await;
-    universe.start(1).await.expect("it starts again");
-    universe.servers[&1].levels().raise(2).await.expect("before the node leads");
+    universe.start_reading(NEXT, universe.config(1)).await.expect("it starts again");
+    universe.servers[&1].levels().raise(NEXT).await.expect("before the node leads");
 }
