@@ -118,7 +118,13 @@ pub async fn move_leader(
         );
     }
     let request = ControlRequest::MoveLeader { group, to };
-    let began = order(control, &request, false).await?;
+    let began = Instant::now();
+    if let Err(refusal) = order(control, &request, false).await {
+        // The node refuses to hand over to itself, if placement or an earlier attempt has made it lead.
+        if known_group(&collect_state(control).await?, group)?.leader != Some(to) {
+            return Err(refusal);
+        }
+    }
     let moved = |cluster: &ClusterState| {
         let leader = cluster.group(group).and_then(|group| group.leader);
         let text = leader.map_or("no leader".to_owned(), |leader| format!("led by {leader}"));
