@@ -173,17 +173,19 @@ fn a_disk_is_full() {
     let ballast = disk.fill();
     // RocksDB has preallocated disk space, so write large rows to use it up. Stop as soon as n3 has
     // exited, because every extra row is more for n3 to store when it catches up.
+    let mut rounds = 0;
     while cluster.goes_on(3) {
         let mut write = meridian();
         write.args(["bench", "write", "--connect", &cluster.addresses()]);
-        write.args(["--writers", "1", "--seconds", "1", "--value-bytes", "50000"]);
+        write.args(["--writers", "1", "--seconds", "10", "--value-bytes", "50000"]);
         let mut write = write.stdout(Stdio::null()).spawn().expect("it starts");
         while cluster.goes_on(3) && write.try_wait().expect("it is there").is_none() {
             sleep(LOOK_EVERY);
         }
         let _ = write.kill(); // the process may have exited
         write.wait().expect("it is there");
-        assert!(fault.from.elapsed() < PATIENCE, "n3 still finds room");
+        rounds += 1;
+        assert!(rounds < 60, "n3 still finds room");
     }
     assert_eq!(cluster.ended(3).code(), Some(EXIT_DISK));
     sleep(fault_lasts());

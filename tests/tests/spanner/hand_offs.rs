@@ -3,6 +3,7 @@
 
 use crate::plain::{SHOP, TwoDatabases, connect, query, session};
 use std::fs;
+use std::time::Instant;
 
 const RUNS: u64 = 1_000;
 
@@ -22,7 +23,8 @@ fn sleeps(server: &TwoDatabases) -> u64 {
     statuses.filter_map(of_thread).sum()
 }
 
-/// Timers also wake these threads, so the counts have slack.
+/// Timers also wake these threads, more often on a slow machine. An idle period of the same length
+/// shows how often.
 #[tokio::test]
 async fn a_short_statement_stays_with_its_connection_and_a_costly_one_leaves() {
     let server = TwoDatabases::start();
@@ -33,13 +35,15 @@ async fn a_short_statement_stays_with_its_connection_and_a_costly_one_leaves() {
         ("SELECT a FROM t WHERE a < 7 ORDER BY a DESC LIMIT 20", false),
         ("SELECT REPEAT('x', a) FROM t WHERE a = 7", true),
     ] {
-        let before = sleeps(&server);
+        let (before, began) = (sleeps(&server), Instant::now());
         for _ in 0..RUNS {
             let result = client.execute_streaming_sql(query(&session, sql)).await;
             let mut messages = result.expect("a stream").into_inner();
             while messages.message().await.expect("no error").is_some() {}
         }
-        let count = sleeps(&server) - before;
+        let after = sleeps(&server);
+        tokio::time::sleep(began.elapsed()).await;
+        let count = (after - before).saturating_sub(sleeps(&server) - after);
         assert_eq!(count > RUNS * 2 / 3, leaves, "{count} sleeps for {sql}");
     }
 }
