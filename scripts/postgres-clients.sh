@@ -9,7 +9,7 @@ PYTHON=("psycopg[binary]==3.3.11" psycopg-pool==3.3.4 psycopg2-binary==2.9.13 as
     sqlalchemy==2.1.11 pandas==3.1.2 pgvector==0.5.1)
 NODE=pg@8.23.1
 JDBC=42.7.15
-DJANGO=5.2.20
+DJANGO=6.1.4
 
 MERIDIAN=$(realpath "${1:?usage: postgres-clients.sh PATH/TO/meridian [SUITE…]}")
 export MERIDIAN

@@ -6,9 +6,9 @@
 # The tests come with the packages of the clients, and stay in the cache.
 set -euo pipefail
 
-SOURCES=(google-cloud-spanner==3.72.3 sqlalchemy-spanner==1.20.1)
+SOURCES=(google-cloud-spanner==3.72.3 sqlalchemy-spanner==1.21.1)
 # The compliance tests are written for SQLAlchemy 2.0.
-TOOLS=(sqlalchemy==2.0.47 pytest==8.4.2 pytest-asyncio==1.2.0 pytest-timeout==2.4.0 mock
+TOOLS=(sqlalchemy==2.0.47 pytest==9.2.0 pytest-asyncio==1.5.0 pytest-timeout==2.4.0 mock
     google-cloud-testutils)
 
 : "${1:?usage: suites.sh PATH/TO/meridian [OPTION…]}"

@@ -9,7 +9,7 @@
   <properties>
     <spanner.version>6.130.0</spanner.version>
     <jdbc.version>2.44.0</jdbc.version>
-    <hibernate.version>7.4.17.Final</hibernate.version>
+    <hibernate.version>7.4.18.Final</hibernate.version>
     <flyway.version>13.13.0</flyway.version>
     <beam.version>2.73.0</beam.version>
     <junit.version>6.1.3</junit.version>
