@@ -4,8 +4,10 @@
 use crate::server::Inner;
 use rpc::Security;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
+use truetime::cluster::Overview;
 
 /// The values of [`Condition::kind`].
 const KINDS: [&str; 16] = [
@@ -50,6 +52,15 @@ impl Condition {
     pub fn warning(kind: &str, message: String, hint: impl Into<String>) -> Condition {
         debug_assert!(KINDS.contains(&kind), "{kind} has no metric");
         Condition { kind: kind.to_owned(), is_note: false, message, hint: hint.into() }
+    }
+
+    /// Warns if the keepers differ from the root group's voters. One more failure may then stop
+    /// cluster time.
+    pub fn of_keepers(time: &Overview, voters: &BTreeSet<u32>) -> Option<Condition> {
+        let message = "the keepers of time differ from the root group's voters";
+        let hint = "they follow within seconds while all voters run; stop no server before";
+        (time.is_joint || time.keepers != *voters)
+            .then(|| Condition::warning("keepers", message.into(), hint))
     }
 
     /// Turns the condition into a note, if `is_note` is set.

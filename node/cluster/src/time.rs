@@ -280,7 +280,8 @@ impl Time {
 
     /// What is wrong with the time at this node.
     pub fn conditions(&self, node: NodeId, map: &UniverseMap) -> impl Iterator<Item = Condition> {
-        [self.distance_condition(), self.after_condition(node), self.list_condition(map)]
+        let list = Condition::of_keepers(&self.overview(), &voters(map));
+        [self.distance_condition(), self.after_condition(node), list]
             .into_iter()
             .flatten()
             .chain(self.leap_condition())
@@ -294,15 +295,6 @@ impl Time {
         self.clock
             .with(|state, _| state.delays_expiry())
             .then(|| Condition::warning("utc", message.into(), hint).note_if(true))
-    }
-
-    /// Warns if the keepers differ from the voters. One more failure may then stop cluster time.
-    fn list_condition(&self, map: &UniverseMap) -> Option<Condition> {
-        let message = "the keepers of time differ from the root group's voters";
-        let hint = "they follow within seconds while all voters run; stop no server before";
-        let Overview { keepers, is_joint, .. } = self.overview();
-        (is_joint || keepers != voters(map))
-            .then(|| Condition::warning("keepers", message.into(), hint))
     }
 
     /// All servers must use the same words, so the message has no figure.

@@ -51,7 +51,8 @@ pub fn of(cluster: &ClusterState) -> Vec<Warning> {
     let groups = cluster.groups();
     let mut all = Vec::new();
     leaderless(cluster, &groups, &mut all);
-    for Condition { is_note, message, hint, .. } in &cluster.conditions {
+    let keepers = unreported_keepers(cluster);
+    for Condition { is_note, message, hint, .. } in cluster.conditions.iter().chain(&keepers) {
         let severity = if *is_note { Severity::Note } else { Severity::Warning };
         push(&mut all, severity, message.clone(), hint);
     }
@@ -71,6 +72,13 @@ pub fn of(cluster: &ClusterState) -> Vec<Warning> {
     }
     all.sort_by_key(|warning| warning.severity);
     all
+}
+
+/// The nodes compare the keepers with their maps, which learn of new voters later than the group.
+fn unreported_keepers(cluster: &ClusterState) -> Option<Condition> {
+    let voters = cluster.group(GroupId::ROOT)?.members.voters.iter().map(|node| node.0).collect();
+    Condition::of_keepers(cluster.time.as_ref()?, &voters)
+        .filter(|condition| !cluster.conditions.contains(condition))
 }
 
 /// Whether all warnings are merely notes.

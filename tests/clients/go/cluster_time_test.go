@@ -40,8 +40,9 @@ func startHost(t *testing.T, number int, offset string, entry string) *node {
 func TestPorcupineAcceptsAHistoryWithClusterTime(t *testing.T) {
 	shell(t, "ip link add hosts up type bridge; ip address add 10.213.0.254/24 dev hosts")
 	t.Cleanup(func() { shell(t, "ip link del hosts") })
+	// The status warns if the time is a minute from the median of the wall clocks, so that stays near.
 	join := "--join=10.213.0.1:7100,10.213.0.2:7100"
-	nodes := [3]*node{startHost(t, 1, "60s", "--init"), startHost(t, 2, "0s", join), startHost(t, 3, "-60s", join)}
+	nodes := [3]*node{startHost(t, 1, "20s", "--init"), startHost(t, 2, "0s", join), startHost(t, 3, "-20s", join)}
 	awaitHealth(t, nodes[0])
 	verdict := judge(t, nodes, func(progress func()) {
 		for index, victim := range nodes {
@@ -49,7 +50,7 @@ func TestPorcupineAcceptsAHistoryWithClusterTime(t *testing.T) {
 			victim.kill()
 			progress()
 			victim.start(t)
-			victim.runSQL(t, fmt.Sprintf(`\clock n%d offset=%ds`, index+1, (index-1)*7200))
+			victim.runSQL(t, fmt.Sprintf(`\clock n%d offset=%ds`, index+1, (1-index)*7200))
 			shell(t, "ip link set cable%d down", index+1)
 			// The victim's answers expire after four seconds.
 			for end := time.Now().Add(5 * time.Second); time.Now().Before(end); {

@@ -88,6 +88,19 @@ fn a_node_that_is_not_ready_fails_the_check() {
 }
 
 #[test]
+fn keepers_that_lag_behind_the_voters_fail_the_check_before_a_node_reports_it() {
+    let is_healthy = |keepers: &[u32], is_joint| {
+        let keepers = std::collections::BTreeSet::from_iter(keepers.iter().copied());
+        let (answering, ahead_us, round_trip_us) = (keepers.clone(), None, None);
+        let time = cluster::Overview { keepers, is_joint, answering, ahead_us, round_trip_us };
+        object(&ClusterState { time: Some(time), ..samples::healthy() })["healthy"] == true
+    };
+    assert!(is_healthy(&[1, 2, 3], false));
+    assert!(!is_healthy(&[1, 2, 3], true));
+    assert!(!is_healthy(&[1], false));
+}
+
+#[test]
 fn a_clock_without_bound_leads_nothing() {
     let mut cluster = samples::healthy();
     without_bound(&mut cluster, 1);
