@@ -252,3 +252,30 @@ pub(crate) fn expire<'a>(client: &'a Client, databases: &'a [Prefix]) -> BoxFutu
         Ok(())
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::change::{Expression, TableChange};
+
+    fn with_default(text: &str) -> Record {
+        let default = Some(Expression::new(text.into()));
+        let change = TableChange::SetDefault { name: "d".into(), default };
+        let alter = Change::AlterTable { name: "t".into(), change, clauses: Default::default() };
+        Record { statements: vec![alter], ..Record::default() }
+    }
+
+    #[test]
+    fn the_statements_of_an_unfinished_batch_keep_their_meaning() {
+        let (key, dialect) = (Key::default(), Dialect::GoogleSql);
+        let decode = |value| {
+            let row = Row { key: key.clone(), value, written: Timestamp::MIN };
+            Record::decode(&row, dialect).unwrap()
+        };
+        let record = with_default("s::DATE");
+        assert_eq!(decode(record.write(&key, dialect).value.unwrap()), record);
+        // Before level 7, a text was stored without a mark.
+        let unmarked = serde_json::to_vec(&record).unwrap();
+        assert_eq!(decode(unmarked.into()), with_default("s::PLAIN_DATE"));
+    }
+}

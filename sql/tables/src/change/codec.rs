@@ -103,6 +103,7 @@ impl From<(String, String)> for Restatement {
 }
 
 impl Conversion {
+    /// Only the changes that existed when a spelling got a new meaning need an arm here.
     pub(crate) fn change(self, change: &mut Change) {
         match change {
             Change::CreateTable(table) => {
