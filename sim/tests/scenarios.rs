@@ -210,3 +210,36 @@ fn terms_hold(seeds: u64) {
 fn reordered_entries_cause_no_storm() {
     assert_eq!(run::one(Scenario::Size, 5_173, Trace::Off).map(drop), Ok(()));
 }
+
+/// Reruns two seeds that once found bugs. With seed 2932, a witness became the leader, removed
+/// itself from the members, and then served requests even though it had no tablet. With seed
+/// 4392, a witness was the leader while the only voter with a tablet lacked entries that had
+/// been truncated from the logs.
+#[test]
+fn seeds_that_once_failed_hold() {
+    for (scenario, seed) in [(Scenario::Membership, 2932), (Scenario::Membership, 4392)] {
+        assert_eq!(run::one(scenario, seed, Trace::Off).map(|_| ()), Ok(()), "{scenario} {seed}");
+    }
+}
+
+#[test]
+fn equal_seeds_have_equal_traces() {
+    for scenario in Scenario::ALL.into_iter().filter(|scenario| !scenario.has_terms()) {
+        let run =
+            || run::one(scenario, 3, Trace::Off).map(|run| (run.trace_hash, run.tally.events));
+        assert_eq!(run().unwrap(), run().unwrap(), "{scenario}");
+    }
+}
+
+#[test]
+fn traces_repeat_and_differ_with_many_seeds() {
+    for scenario in Scenario::ALL {
+        let run = |seed| run::one(scenario, seed, Trace::Off).unwrap();
+        let [first, second] = [3, 4].map(|seed| {
+            let (a, b) = (run(seed), run(seed));
+            assert_eq!((a.trace_hash, a.tally.events), (b.trace_hash, b.tally.events));
+            a.trace_hash
+        });
+        assert_ne!(first, second);
+    }
+}
