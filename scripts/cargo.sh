@@ -15,4 +15,4 @@ profile=--profile
 program=()
 [[ ! " $* " =~ \ --test[\ =](cli|cluster|installs|postgres|repository|spanner|sql_cases)\  ]] || program=(--test timemaster)
 exec scripts/shared-build.sh cargo "${command[@]}" "$profile" quick --locked -p cli -p tests --features cli/plants \
-    "${program[@]}" "${@:2}"
+    --config 'build.rustc-workspace-wrapper="scripts/rustc.sh"' "${program[@]}" "${@:2}"
