@@ -42,10 +42,9 @@ class BeamTest {
     return String.join(" ", at.toString(), kind, key, values);
   }
 
-  /** This takes minutes: Beam sends an aborted commit again for a minute, before it begins anew. */
   @Test
   void readsEachChangeOfAStreamUnderFaults() throws Exception {
-    try (Emulator server = new Emulator(Emulator.FAULTS)) {
+    try (Emulator server = new Emulator("--faults=beam-faults.toml")) {
       DatabaseClient client = server.create(ClientTest.COUNTERS, "CREATE CHANGE STREAM changes FOR counters");
       Set<String> expected = new TreeSet<>();
       TreeSet<Timestamp> commits = new TreeSet<>();
