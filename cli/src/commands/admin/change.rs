@@ -117,6 +117,9 @@ pub async fn move_leader(
             }),
         );
     }
+    if cluster.answer(to).is_none() {
+        eprintln!("note: {to} does not answer, and cannot lead before it runs again");
+    }
     let request = ControlRequest::MoveLeader { group, to };
     let began = Instant::now();
     if let Err(refusal) = order(control, &request, false).await {

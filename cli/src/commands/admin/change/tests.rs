@@ -178,6 +178,25 @@ async fn moving_a_leader_waits_for_the_result() {
     assert_eq!(cluster.orders().len(), 1, "a state that is already reached needs no command");
 }
 
+#[tokio::test]
+async fn a_refused_move_succeeds_if_the_node_has_begun_to_lead() {
+    // An earlier order takes effect after the command's first look at the cluster.
+    let late = |state: &mut ClusterState, _: &ControlRequest| {
+        if state.map.version == samples::now().latest() {
+            lead(state, GroupId(1), NodeId(3));
+        }
+        state.map.version = samples::now().latest();
+    };
+    let refusal = [Error::FailedPrecondition("n3 is already the leader".into())];
+    let (order, wait) =
+        (ControlRequest::MoveLeader { group: GroupId(1), to: NodeId(3) }, Wait::default());
+    let cluster = FakeCluster::new(samples::healthy(), late);
+    cluster.order(order).await.expect("it is accepted");
+    move_leader(&cluster.refusing(&refusal), GroupId(1), NodeId(3), &wait).await.expect("n3 leads");
+    let unchanged = FakeCluster::new(samples::healthy(), nothing).refusing(&refusal);
+    fails_with(move_leader(&unchanged, GroupId(1), NodeId(3), &wait).await, &["already"]);
+}
+
 /// E6: the encoded status does not say whether a replica has stopped, so `collect` asks for that
 /// separately.
 #[tokio::test]
