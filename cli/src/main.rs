@@ -30,7 +30,7 @@
 //! | `bench` | measures a universe while its invariants are checked |
 //!
 //! A module defines the flags and the help of its command. The large commands call a crate:
-//! [`shell`], [`import`], [`bench`], [`check`] and
+//! [`shell`], [`import`], [`bench`](mod@bench), [`check`] and
 //! [`node`]. All commands open their universe, print and end through
 //! [`command`]. No protocol is implemented here.
 

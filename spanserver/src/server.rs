@@ -108,7 +108,7 @@ pub struct Output {
     pub pace: Pace,
     /// Snapshots that are no longer needed, for [`Pins::forget`](crate::Pins::forget).
     pub forget: Vec<(GroupId, SnapshotId)>,
-    /// Snapshot parts to read with [`Pins::read`](crate::Pins::read).
+    /// Snapshot parts to read with [`Pins::read_chunk`](crate::Pins::read_chunk).
     pub chunks: Vec<(GroupId, ChunkWanted)>,
     /// Reads to execute. Return each result as an [`Input::ReadDone`].
     pub read: Vec<(GroupId, ReadJob)>,

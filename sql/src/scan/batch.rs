@@ -17,7 +17,7 @@ use tables::catalog::{Column, Path, Table};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
 use tables::read::AccessPath;
-use tables::{Row, Type, Value};
+use tables::{Type, Value};
 
 /// The Arrow schema of a table.
 pub fn schema_of(table: &Table) -> SchemaRef {

@@ -5,7 +5,7 @@
 //!                  └─ stores the batch   └─ stops here if a job has failed
 //! ```
 //! - Neighbours share a change unless one of them needs a job (see [`crate::change`]).
-//! - A batch that needs several changes has a [record](record::Record). Each change rewrites it in
+//! - A batch that needs several changes has a `Record`. Each change rewrites it in
 //!   the same transaction, so any process can continue the batch, and several may do so at once.
 //! - A batch with a name always has a record. Running it again returns the first result.
 //!

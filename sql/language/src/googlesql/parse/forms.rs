@@ -10,7 +10,7 @@
 //! | `STRUCT()` | a STRUCT without values |
 //! | `REPLACE_FIELDS(s, 1 AS a.b)` | a call whose second argument has the name `a.b` |
 //! | `x LIKE ALL ('a%', '%z')` | `LIKE` with a pattern that has the prefix `ALL` |
-//! | `x || y COLLATE @name` | a `COLLATE` that binds less tightly than all operators |
+//! | `x \|\| y COLLATE @name` | a `COLLATE` that binds less tightly than all operators |
 
 use super::spelling::keyword_of;
 use super::variables;
