@@ -239,13 +239,10 @@ fn the_page_works_in_a_browser_and_other_sites_are_refused() {
     let host = line.split('/').nth(2).expect("the address has a host");
     let own = format!("Host: {host}\r\nOrigin: http://{host}\r\n");
     let cases = [
-        ("POST /run", own.clone(), "{}", "200"),
-        ("POST /run", own.clone(), r#"{"duration":"1h"}"#, "400"),
-        ("POST /run", own.clone(), r#"{"epsilon":"-1ms"}"#, "400"),
-        ("POST /run", format!("Host: {host}\r\n"), "{}", "403"),
-        ("POST /run", format!("Host: {host}\r\nOrigin: http://127.0.0.1:1\r\n"), "{}", "403"),
-        ("POST /run", own.replace(host, "example.org"), "{}", "403"),
+        ("POST /play", own.clone(), "{}", "200"),
         ("POST /play", format!("Host: {host}\r\n"), "{}", "403"),
+        ("POST /play", format!("Host: {host}\r\nOrigin: http://127.0.0.1:1\r\n"), "{}", "403"),
+        ("POST /play", own.replace(host, "example.org"), "{}", "403"),
         ("GET /", "Host: localhost.example.org\r\n".into(), "", "403"),
         ("GET /", String::new(), "", "403"),
     ];

@@ -85,6 +85,8 @@ fn client(server: &str, program: &str, script: &str) -> Command {
     command.arg(repository().join("tests/clients").join(script));
     command.env("SPANNER_EMULATOR_HOST", server);
     command.env("PYTHONPATH", clients().join("python"));
+    // Protobuf reads standard Base64, which its JSON requires, in a way that Python 3.15 warns of.
+    command.env("PYTHONWARNINGS", "ignore::FutureWarning:google.protobuf.json_format");
     command.env("NODE_PATH", clients().join("node/node_modules"));
     // Without the next two variables, the clients look for Google's servers.
     command.env("SPANNER_DISABLE_BUILTIN_METRICS", "true");
