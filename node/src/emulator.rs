@@ -140,7 +140,7 @@ impl Universe for Emulated {
     }
 
     /// The servers of an embedded universe have no ports, and so no warnings about them.
-    fn ask(&self, _: NodeId, _: Question) -> BoxFuture<'_, Option<serde_json::Value>> {
-        Box::pin(async { None })
+    fn ask(&self, _: NodeId, question: Question) -> BoxFuture<'_, Option<serde_json::Value>> {
+        Box::pin(async move { (question == Question::Conditions).then(|| serde_json::json!([])) })
     }
 }

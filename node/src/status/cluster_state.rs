@@ -26,6 +26,8 @@ pub struct ClusterState {
     pub listeners: Vec<(String, String)>,
     /// What the nodes report to be wrong with themselves and their peers.
     pub conditions: Vec<Condition>,
+    /// The nodes that are in `answers`, but did not report their conditions.
+    pub conditions_unknown: Vec<NodeId>,
     /// The longest votes that a node reports (L9). `None` if none has answered.
     pub lease: Option<Duration>,
     /// The keepers, if the universe has cluster time.

@@ -91,6 +91,7 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
         answers: nodes.into_iter().zip(answers).collect(),
         listeners: Vec::new(),
         conditions: Vec::new(),
+        conditions_unknown: Vec::new(),
         lease: None,
         time: None,
         round_trips: Default::default(),
@@ -99,8 +100,7 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
 }
 
 /// Adds the nodes' conditions, and their warnings about listeners. `ask` puts a question to a node.
-/// A node that cannot be asked has none: its silence is already a
-/// warning.
+/// A node that answers other requests but not this one causes a warning, since it may hide one.
 pub async fn add_warnings<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Question) -> F)
 where
     F: Future<Output = Option<Value>>,
@@ -111,6 +111,8 @@ where
     };
     let (listeners, conditions) =
         join(ask_all(Question::Listeners), ask_all(Question::Conditions)).await;
+    let unknown = nodes.zip(&conditions).filter(|(_, answer)| answer.is_none());
+    cluster.conditions_unknown = unknown.map(|(node, _)| node).collect();
     cluster.listeners = distinct(listeners);
     cluster.conditions = distinct(conditions);
 }

@@ -56,6 +56,11 @@ pub fn of(cluster: &ClusterState) -> Vec<Warning> {
         let severity = if *is_note { Severity::Note } else { Severity::Warning };
         push(&mut all, severity, message.clone(), hint);
     }
+    if !cluster.conditions_unknown.is_empty() {
+        let nodes = names(cluster.conditions_unknown.iter().copied());
+        let message = format!("the warnings of {nodes} could not be read");
+        push(&mut all, Severity::Warning, message, "ask again");
+    }
     silent(cluster, &mut all);
     clocks(cluster, &mut all);
     missing_replicas(cluster, &groups, &mut all);

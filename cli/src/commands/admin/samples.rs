@@ -39,6 +39,7 @@ pub fn healthy() -> ClusterState {
         answers,
         listeners: Vec::new(),
         conditions: Vec::new(),
+        conditions_unknown: Vec::new(),
         lease: None,
         round_trips: Default::default(),
         reads: Default::default(),

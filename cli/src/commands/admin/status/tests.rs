@@ -100,6 +100,16 @@ fn keepers_that_lag_behind_the_voters_fail_the_check_before_a_node_reports_it() 
     assert!(!is_healthy(&[1], false));
 }
 
+#[tokio::test]
+async fn a_node_that_withholds_its_conditions_fails_the_check() {
+    for (mute, is_healthy) in [(None, true), (Some(proto::NodeId(2)), false)] {
+        let mut cluster = samples::healthy();
+        let ask = async |node, _| (Some(node) != mute).then(|| json!([]));
+        super::super::gather::add_warnings(&mut cluster, ask).await;
+        assert_eq!(object(&cluster)["healthy"], is_healthy);
+    }
+}
+
 #[test]
 fn a_clock_without_bound_leads_nothing() {
     let mut cluster = samples::healthy();
