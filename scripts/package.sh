@@ -64,10 +64,12 @@ END
 chmod 0755 "$deb/DEBIAN/postinst"
 chmod -R u=rwX,go=rX "$deb"
 # dpkg-shlibdeps finds the oldest library versions that have the binary's symbols. It runs only in a
-# folder with debian/control.
+# folder with debian/control. The system's libraries come first, because a newer compiler may have
+# installed a libgcc_s that belongs to no package.
 mkdir "$work/debian"
 touch "$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O --warnings=0 "$deb/usr/bin/meridian")
+system=/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)
+libraries=$(cd "$work" && dpkg-shlibdeps -O --warnings=1 "-l$system" "$deb/usr/bin/meridian")
 architecture=$(dpkg --print-architecture)
 cat > "$deb/DEBIAN/control" <<END
 Package: meridian
