@@ -2,7 +2,8 @@
 # Makes a tarball, and on Debian a .deb, from a binary: package.sh BINARY DIR
 #
 # Both have the binary, its man pages, the completions of bash, zsh and fish, the systemd unit with a
-# sample of its configuration, the files for HAProxy, Prometheus and Grafana, and the licence.
+# sample of its configuration, the script for certificates, the files for HAProxy, Prometheus and
+# Grafana, and the licence.
 # PACKAGE_LEVEL sets the compression, from 1 to 9.
 set -euo pipefail
 umask 022
@@ -27,7 +28,7 @@ strip --strip-debug -o "$tree/bin/meridian" "$binary"
 cp "$work/pages"/*.1 "$tree/share/man/man1"
 cp "$work/pages"/{meridian.bash,_meridian,meridian.fish} "$tree/share/completions"
 samples=("$root/deploy"/{meridian.toml,haproxy.cfg,alerts.yaml,grafana.json})
-cp "$root/deploy/meridian.service" "${samples[@]}" "$root/LICENSE" "$tree/share/meridian"
+cp "$root/deploy/meridian.service" "$root/scripts/certificates.sh" "${samples[@]}" "$root/LICENSE" "$tree/share/meridian"
 chmod -R u=rwX,go=rX "$tree"
 tar -C "$work" --owner=0 --group=0 --numeric-owner -c "$name" | gzip "-$level" > "$out/$name.tar.gz"
 echo "$out/$name.tar.gz"
@@ -45,6 +46,7 @@ cp "$tree/bin/meridian" "$deb/usr/bin"
 cp "$tree/share/man/man1"/*.1 "$deb/usr/share/man/man1"
 cp "$root/LICENSE" "$deb/usr/share/doc/meridian/copyright"
 cp "${samples[@]}" "$deb/usr/share/doc/meridian"
+install -D -t "$deb/usr/share/meridian" "$root/scripts/certificates.sh"
 cp "$work/pages/meridian.bash" "$deb/usr/share/bash-completion/completions/meridian"
 cp "$work/pages/_meridian" "$deb/usr/share/zsh/vendor-completions"
 cp "$work/pages/meridian.fish" "$deb/usr/share/fish/vendor_completions.d"

@@ -132,9 +132,11 @@ fn a_packed_binary_works_in_an_empty_folder() {
         let text = std::fs::read_to_string(empty.join(file)).expect(file);
         assert!(text.contains("universe"), "{file}: {text}");
     }
+    let script = "share/meridian/certificates.sh";
+    run(Command::new(empty.join(script)).arg(empty.join("certificates")).arg("ca")).ok();
     if let Some(deb) = made.lines().find(|line| line.ends_with(".deb")) {
         let listed = run(Command::new("dpkg-deb").args(["--contents", deb])).ok();
-        for file in ["./usr/bin/meridian", "./lib/systemd/system/meridian.service"] {
+        for file in ["./usr/bin/meridian", "./lib/systemd/system/meridian.service", script] {
             assert!(listed.contains(file), "{file}: {listed}");
         }
         let root = folder.path().join("root");
