@@ -69,6 +69,8 @@ struct Search {
     full_because: String,
     /// The number of unanswered requests.
     silent: u32,
+    /// The node that got the last of them.
+    last_silent: Option<NodeId>,
     /// The last wait that the leader has confirmed.
     waits: Option<Question>,
 }
@@ -250,6 +252,7 @@ impl Router {
                     }
                     None => {
                         search.silent += 1;
+                        search.last_silent = Some(target.node);
                         target = self.next_target(group, &mut search, None);
                     }
                     Some(Err(Error::ResourceExhausted(reason))) => search.full_because = reason,
@@ -454,7 +457,9 @@ impl Router {
         let hint = hint.filter(|hint| !search.hinted && known(hint));
         search.hinted = hint.is_some();
         let node = hint.unwrap_or_else(|| {
-            let index = nodes.iter().position(|n| *n == search.turn).map_or(0, |i| i + 1);
+            // If the cursor's node has left the group, do not start again at one that was silent.
+            let after = |node| Some(nodes.iter().position(|n| *n == node)? + 1);
+            let index = after(search.turn).or_else(|| after(search.last_silent?)).unwrap_or(0);
             if index == nodes.len() && !search.strays {
                 self.transport.lost(); // a full round found no leader
                 let mut others = self.transport.nodes();

@@ -221,3 +221,27 @@ fn news_of_moves_shows_which_node_is_silent() {
     assert!(first > 1_000_000, "the first request waits for n1");
     assert_eq!(ask(), first);
 }
+
+/// n1 is down, n2 has left the group, and n3 leads it.
+#[test]
+fn a_new_list_of_replicas_does_not_lead_back_to_a_silent_node() {
+    static SENT_TO_N1: AtomicU64 = AtomicU64::new(0);
+    let script: Script = |_, node, operation| match (node.0, operation) {
+        (_, Operation::Status) => None,
+        (1, _) => {
+            SENT_TO_N1.fetch_add(1, Ordering::Relaxed);
+            None
+        }
+        (2, _) => {
+            let members = Members { voters: [1, 3].map(NodeId).into(), ..Members::default() };
+            let descriptor = Descriptor { group: GROUP, generation: 2, members };
+            Some(Err(Error::StaleRoute { descriptor: Some(Box::new(descriptor)) }))
+        }
+        _ => Some(Ok(ReplyBody::Outcome(Outcome::Aborted))),
+    };
+    let (client, _) = World::client(script, 0..0);
+    let txn = client.begin().expect("a clock");
+    let resolve = Operation::Resolve { txn: txn.id(), cancels: false };
+    block_on(client.router().call(GROUP, resolve)).expect("n3 answers");
+    assert_eq!(SENT_TO_N1.load(Ordering::Relaxed), 1);
+}
