@@ -44,7 +44,8 @@ impl Sample {
         let mut sample =
             Sample { dialect, tables: Vec::new(), statements: Vec::new(), is_in_utc, random };
         let mut names = sample.names(6);
-        if sample.random.percent(30) {
+        // In GoogleSQL, the name of a schema has only ASCII characters.
+        if sample.random.percent(30) && (dialect == Dialect::Postgres || names[5].is_ascii()) {
             sample.statements.push(format!("CREATE SCHEMA {}", sample.quoted(&names[5])));
             names[1] = format!("{}.{}", names[5], names[1]);
         }
