@@ -80,7 +80,7 @@ Architecture: $architecture
 Maintainer: The Meridian project <meridian@localhost>
 Installed-Size: $(du -sk --apparent-size "$deb" | cut -f1)
 Depends: ${libraries#shlibs:Depends=}, passwd
-Recommends: ca-certificates
+Recommends: ca-certificates, openssl
 Section: database
 Priority: optional
 Description: SQL database with external consistency
