@@ -134,14 +134,15 @@ impl Segment {
         let read = panic::catch_unwind(AssertUnwindSafe(|| {
             let mut client = match open {
                 Some((_, client)) => client,
-                None => Client::new_with_paths(path, vmclock_path)?,
+                None => {
+                    Client::new_with_paths(path, vmclock_path).map_err(|error| error.to_string())?
+                }
             };
-            client.now().map(|window| (client, window))
+            client.now().map(|window| (client, window)).map_err(|error| error.to_string())
         }));
         let read = read.map_err(|_| format!("{path}: contains invalid numbers"))?;
         let (client, window) = read.map_err(|error| {
-            let detail = error.detail.trim_end_matches('.');
-            format!("{path}: {detail}; expected shared memory of clockbound, layout 3")
+            format!("{path}: {error}; expected shared memory of clockbound, layout 3")
         })?;
         self.open = Some((identity, client));
         Ok(window)
@@ -150,7 +151,7 @@ impl Segment {
 
 /// Translates the daemon's status (T5).
 fn judge(window: &TimeWindow) -> Result<Window, String> {
-    let holdover = match window.clock_status {
+    let holdover = match window.clock_status() {
         ClockStatus::Synchronized => false,
         ClockStatus::FreeRunning => true,
         ClockStatus::Unknown => {
@@ -160,8 +161,8 @@ fn judge(window: &TimeWindow) -> Result<Window, String> {
             return Err("clockbound reports that the clock was disrupted".to_owned());
         }
     };
-    let earliest_ns = nanoseconds(&window.earliest);
-    let latest_ns = nanoseconds(&window.latest);
+    let earliest_ns = nanoseconds(&window.earliest());
+    let latest_ns = nanoseconds(&window.latest());
     match earliest_ns.zip(latest_ns).filter(|(earliest_ns, latest_ns)| earliest_ns <= latest_ns) {
         Some((earliest_ns, latest_ns)) => Ok(Window { earliest_ns, latest_ns, holdover }),
         None => Err("clockbound reports an invalid time".to_owned()),
