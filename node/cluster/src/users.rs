@@ -24,8 +24,6 @@ use std::time::Duration;
 
 /// How long another node may take to answer a question.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// The pause before a joining node asks all nodes again.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
 const INSECURE: &str =
     "--insecure and users exclude each other, because any caller could pose as a node; use TLS";
 
@@ -52,19 +50,23 @@ async fn ask<T: DeserializeOwned>(
 ///
 /// One answer is enough. If the first user has committed, every node that serves has recorded it.
 /// Otherwise its transaction will find this node's row, and this node will be told too.
-pub(crate) async fn are_expected(map: &UniverseMap, me: NodeId, security: &Security) -> bool {
-    loop {
-        for info in
-            map.nodes.values().filter(|info| info.node != me && info.state != NodeState::Removed)
-        {
-            let to = Target::node(info.node, &info.address);
-            match ask(&to, security, &map.founding.cluster, &Question::ExpectsUsers).await {
-                Ok(answer) => return answer,
-                Err(error) => tracing::warn!(%error, "cannot ask whether the universe has users"),
-            }
+///
+/// Returns `None` if no node answers at its address in the map.
+pub(crate) async fn are_expected(
+    map: &UniverseMap,
+    me: NodeId,
+    security: &Security,
+) -> Option<bool> {
+    let others =
+        map.nodes.values().filter(|info| info.node != me && info.state != NodeState::Removed);
+    for info in others {
+        let to = Target::node(info.node, &info.address);
+        match ask(&to, security, &map.founding.cluster, &Question::ExpectsUsers).await {
+            Ok(answer) => return Some(answer),
+            Err(error) => tracing::warn!(%error, "cannot ask whether the universe has users"),
         }
-        tokio::time::sleep(ASK_AGAIN_AFTER).await;
     }
+    None
 }
 
 impl Inner {

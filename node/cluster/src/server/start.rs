@@ -57,6 +57,8 @@ const ACCESS_LOG: &str = "access.log";
 /// depend on the CPU count. One heartbeat covers all sleeping groups of a shard, so the receiving
 /// node must run those groups on a single shard too.
 const SHARDS: usize = 1;
+/// The pause before a node that was admitted, but reaches no other node, asks for the map again.
+const JOIN_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// Starts a server.
 pub(super) async fn start(versions: Versions, config: Config) -> Result<Server, StartError> {
@@ -227,10 +229,17 @@ impl Start {
             return Err(StartError::Nowhere { folder: self.folder.path().to_owned() });
         }
         let request = JoinRequest { info: self.info(), cluster: None };
-        let (joined, level) = join::join(connections, &join_addresses, &request).await?;
+        // Nodes that have just restarted may be at other addresses than the map says. Joining again
+        // changes nothing, and returns a newer map.
+        let (joined, level, has_users) = loop {
+            let (joined, level) = join::join(connections, &join_addresses, &request).await?;
+            match users::are_expected(&joined.map, self.me, &self.config.security).await {
+                Some(has_users) => break (joined, level, has_users),
+                None => tokio::time::sleep(JOIN_AGAIN_AFTER).await,
+            }
+        };
         self.folder.identity.level = level; // written to disk by `set_universe` below (E4)
-        self.folder.identity.users =
-            users::are_expected(&joined.map, self.me, &self.config.security).await;
+        self.folder.identity.users = has_users;
         let key = Key::from_hex(&joined.certificate_key)
             .map_err(|error| StartError::Invalid(format!("the universe's key: {error}")))?;
         let engine = self.open_engine()?;

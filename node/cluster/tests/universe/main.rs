@@ -242,6 +242,30 @@ async fn founded_joined_restarted_drained_replaced() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_joins_although_its_first_map_has_stale_addresses() {
+    let mut universe = Universe::founded(1).await;
+    universe.stop(1).await;
+    // No other test uses this loopback address, so the port stays free over the restart.
+    let (listen, stale) = ("127.0.0.77:0".into(), "127.0.0.77:1");
+    let moved = Config { listen, advertise: Some(stale.into()), ..universe.config(1) };
+    universe.start_with(moved).await.expect("it restarts");
+    let has_address = async |universe: &Universe, node, is_right: &dyn Fn(&str) -> bool| {
+        let map = universe.map(1).await;
+        let found = map.nodes.get(&NodeId(node)).filter(|info| is_right(&info.address));
+        found.map(drop).ok_or_else(|| format!("{:?}", map.nodes))
+    };
+    universe.until("n1 is stale", async |u| has_address(u, 1, &|at| at == stale).await).await;
+    let joining = tokio::spawn(Server::start(universe.config(2)));
+    universe.until("n2 is admitted", async |u| has_address(u, 2, &|_| true).await).await;
+    universe.stop(1).await;
+    let listen = universe.addresses[&1].clone();
+    universe.start_with(Config { listen, ..universe.config(1) }).await.expect("it restarts");
+    let joined = tokio::time::timeout(TIMEOUT, joining).await.expect("n2 finds n1");
+    joined.expect("no panic").expect("n2 joins").stop().await;
+    universe.stop(1).await;
+}
+
 #[tokio::test]
 async fn a_dropped_server_has_closed_its_database() {
     let mut universe = Universe::founded(1).await;
