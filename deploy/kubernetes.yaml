@@ -137,11 +137,14 @@ spec:
               [ "$FOUNDER" != "$node" ] || found=true
               exec meridian server --node "$node" --init="$found" \
                 --advertise "$POD_NAME.meridian.$POD_NAMESPACE.svc.cluster.local:7100" \
-                --zone "$POD_NAME" \
+                --zone "${POD_ZONE:-$POD_NAME}" \
                 --tls-cert "/certificates/n$node.crt" --tls-key /key/node.key
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Since version 1.35, Kubernetes copies this label from the pod's machine.
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: FOUNDER

@@ -50,7 +50,7 @@ FLAGS=(-std=c++20 -g0 -fPIC -w -include cstdint
 case "$(uname -s)" in
     Linux) FLAGS+=(-DOS_LINUX -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT
         -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT) ;;
-    Darwin) FLAGS+=(-DOS_MACOSX) ;;
+    Darwin) FLAGS+=(-DOS_MACOSX -DHAVE_FULLFSYNC) ;;   # there, fsync does not flush the drive
     *) die "no flags known for $(uname -s): use the bundled build (plain cargo build)" ;;
 esac
 # Meridian does not read the counters of each thread, which cost time for each scanned row.

@@ -21,11 +21,16 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/toolchains
+      # A runner has 14 GB of disk, and a repository 10 GB of cache. So the cache has only what is
+      # downloaded, and the build keeps no incremental data.
       - uses: actions/cache@v4
         with:
           path: |
             ~/.cargo/registry
-            ~/.cache/meridian
-          key: gate-${{ hashFiles('Cargo.lock') }}-${{ github.sha }}
-          restore-keys: gate-${{ hashFiles('Cargo.lock') }}-
+            ~/.cache/meridian/*
+            !~/.cache/meridian/build
+          key: gate-${{ hashFiles('Cargo.lock', 'scripts/*.sh', 'tests/clients/**') }}
+          restore-keys: gate-
       - run: .ci/run
+        env:
+          CARGO_INCREMENTAL: 0
