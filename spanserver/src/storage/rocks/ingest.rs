@@ -58,7 +58,11 @@ impl Ingests for Rocks {
         how.set_allow_blocking_flush(false);
         match self.db.ingest_external_file_cf_opts(family(&self.db, VERSIONS), &how, vec![draft]) {
             Ok(()) => {}
-            Err(error) if error.kind() == ErrorKind::InvalidArgument => {
+            // RocksDB takes the file over with a hard link, which some file systems refuse. If the
+            // disk has failed instead, the write of the batch fails too.
+            Err(error)
+                if matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::IOError) =>
+            {
                 tracing::debug!(%group, %error, "a run of versions is written without a file");
                 return remove_draft(&self.path).map(|()| false);
             }

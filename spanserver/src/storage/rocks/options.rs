@@ -101,6 +101,8 @@ pub fn families(
     let mut versions = versions(cache)?;
     versions.set_disable_auto_compactions(true);
     versions.set_compaction_filter_factory(condemned);
+    // With a filter, RocksDB would rewrite each unchanged file after 30 days.
+    versions.set_periodic_compaction_seconds(0);
     families.push(ColumnFamilyDescriptor::new(VERSIONS, versions));
     Ok(families)
 }

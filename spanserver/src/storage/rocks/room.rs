@@ -8,6 +8,7 @@ use super::space::{File, files};
 use super::{Rocks, VERSIONS, family, storage_error};
 use crate::storage::StorageError;
 use rustix::fs::statvfs;
+use std::cmp::Reverse;
 use std::path::Path;
 
 const MIB: u64 = 1 << 20;
@@ -69,18 +70,21 @@ fn next_level(files: &[File], above: i32) -> impl Iterator<Item = &File> {
     files.iter().filter(move |file| Some(file.level) == next)
 }
 
-/// The most bytes that one automatic compaction reads. Below level 0, RocksDB prefers cheap files.
+/// The most bytes that one automatic compaction reads. Below level 0, RocksDB takes the file with the
+/// least ratio of the bytes that it overlaps to its own (`kMinOverlappingRatio`).
 fn largest_compaction(files: &[File]) -> u64 {
     let levels = std::collections::BTreeSet::from_iter(files.iter().map(|file| file.level));
-    let cheapest = levels.into_iter().filter(|level| *level > 0).filter_map(|level| {
+    let chosen = levels.into_iter().filter(|level| *level > 0).filter_map(|level| {
         let next = Vec::from_iter(next_level(files, level));
-        let cost = |file: &File| {
+        let ratio_and_cost = |file: &File| {
             let below = next.iter().filter(|other| other.span.overlaps(&file.span));
-            file.bytes + below.map(|other| other.bytes).sum::<u64>()
+            let overlapped = below.map(|other| other.bytes).sum::<u64>();
+            (overlapped * 1_024 / file.bytes.max(1), Reverse(file.bytes + overlapped))
         };
-        files.iter().filter(|file| file.level == level && !next.is_empty()).map(cost).min()
+        let own = files.iter().filter(|file| file.level == level && !next.is_empty());
+        own.map(ratio_and_cost).min().map(|(_, Reverse(cost))| cost)
     });
-    cheapest.fold(from_level_0(files).iter().map(|file| file.bytes).sum(), u64::max)
+    chosen.fold(from_level_0(files).iter().map(|file| file.bytes).sum(), u64::max)
 }
 
 #[cfg(test)]
@@ -88,6 +92,13 @@ mod tests {
     use super::super::tests::put;
     use super::*;
     use crate::storage::{Durability, Engine};
+
+    #[test]
+    fn the_expected_compaction_has_the_least_ratio_of_overlap() {
+        let file = File::sized;
+        let files = [file(1, 1, 10), file(2, 1, 50), file(1, 2, 100), file(2, 2, 200)];
+        assert_eq!(largest_compaction(&files), 300);
+    }
 
     #[test]
     fn compactions_wait_for_room_and_shrink_on_a_tight_disk() {

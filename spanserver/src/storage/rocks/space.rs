@@ -61,6 +61,15 @@ pub(super) struct File {
     deletions: u64,
 }
 
+#[cfg(test)]
+impl File {
+    /// A file with one key.
+    pub fn sized(level: i32, key: u8, bytes: u64) -> File {
+        let span = Span { first: vec![key], last: vec![key] };
+        File { name: String::new(), level, span, bytes, entries: 1, deletions: 0 }
+    }
+}
+
 /// A file with deletions, and the horizon at which they can be removed.
 #[derive(Debug)]
 struct Note {
