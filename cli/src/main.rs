@@ -213,12 +213,12 @@ fn main() -> ExitCode {
     }
 }
 
-/// Logs injected faults, repairs of catalogs, and perhaps costly retries. A server configures its
+/// Logs injected faults, repairs of catalogs, long waits for S3, and perhaps costly retries. A server configures its
 /// own log.
 fn log_to_standard_error(with_retries: bool) {
     let retries = if with_retries { "warn" } else { "off" };
     tracing_subscriber::fmt()
-        .with_env_filter(format!("faults=info,requests=info,repair=warn,retry={retries}"))
+        .with_env_filter(format!("faults=info,requests=info,repair=warn,s3=warn,retry={retries}"))
         .with_writer(std::io::stderr)
         .log_internal_errors(false) // reporting a failed write to standard error would panic
         .with_ansi(false)

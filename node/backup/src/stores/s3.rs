@@ -2,19 +2,19 @@
 
 use crate::Store;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::client::{
-    HttpClient, HttpConnector, HttpRequest, HttpRequestBody, ReqwestConnector,
-};
 use object_store::path::Path as Name;
-use object_store::signer::Signer;
-use object_store::{ClientOptions, Error, ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
+use object_store::{
+    BackoffConfig, ClientConfigKey, Error, ObjectStore, ObjectStoreExt, PutMode, PutPayload,
+    RetryConfig,
+};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::{LazyLock, OnceLock, mpsc};
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
 use std::{env, io};
 use tokio::runtime::{Builder, Runtime};
 
@@ -22,13 +22,14 @@ use tokio::runtime::{Builder, Runtime};
 pub const SCHEME: &str = "s3://";
 /// With this variable set to `true`, the client may ask the host's metadata service for credentials.
 const INSTANCE_CREDENTIALS: &str = "MERIDIAN_S3_INSTANCE_CREDENTIALS";
-/// A failed request is repeated this often, within this time.
-const RETRIES_MAX: usize = 4;
-const RETRY_WITHIN: Duration = Duration::from_secs(20);
-const SIGNED_FOR: Duration = Duration::from_secs(900);
-
-/// The client for `DeleteObject`, once the service has refused `DeleteObjects` and accepted that.
-static SINGLE_DELETIONS: OnceLock<HttpClient> = OnceLock::new();
+/// A failed request is repeated this often, within this time. The pauses grow from the first.
+const RETRIES_MAX: usize = 10;
+const RETRY_WITHIN: Duration = Duration::from_mins(5);
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// The time for one request, unless `AWS_TIMEOUT` gives another. A part then needs 0.6 Mbit/s.
+const TIMEOUT: &str = "2min";
+/// How often a request that is still being repeated is reported.
+const REPORT_EVERY: Duration = Duration::from_secs(15);
 
 /// The thread of all requests. A [`Store`] blocks its caller, whose runtime could then not run them.
 static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -58,9 +59,15 @@ fn connect(bucket: &str) -> io::Result<AmazonS3> {
     if is_plain && env::var_os("AWS_ALLOW_HTTP").is_none() {
         return Err(io::Error::other("the endpoint has no TLS; set AWS_ALLOW_HTTP=true to use it"));
     }
-    let retry =
-        RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_WITHIN, ..Default::default() };
-    AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry).build().map_err(convert)
+    let backoff = BackoffConfig { init_backoff: FIRST_PAUSE, ..BackoffConfig::default() };
+    let timeout = env::var("AWS_TIMEOUT").unwrap_or(TIMEOUT.into());
+    AmazonS3Builder::from_env()
+        .with_bucket_name(bucket)
+        .with_retry(RetryConfig { backoff, max_retries: RETRIES_MAX, retry_timeout: RETRY_WITHIN })
+        .with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), timeout)
+        .with_disable_bulk_delete(true) // some services lack `DeleteObjects`
+        .build()
+        .map_err(convert)
 }
 
 /// Keeps the innermost cause, which the client's own message omits.
@@ -85,28 +92,6 @@ fn entries(folder: &Name, listed: impl Iterator<Item = (Name, u64)>) -> BTreeMap
     inside.filter_map(|(name, size)| Some((name.filename()?.into(), size))).collect()
 }
 
-/// Sends `DeleteObject`. The library sends only `DeleteObjects`, which some services lack.
-async fn delete_singly(s3: &AmazonS3, name: &Name) -> Option<()> {
-    let connect = || {
-        let options = env::vars_os().filter_map(|(key, value)| {
-            match key.to_str().filter(|key| key.starts_with("AWS_"))?.to_lowercase().parse() {
-                Ok(AmazonS3ConfigKey::Client(key)) => Some((key, value.into_string().ok()?)),
-                _ => None,
-            }
-        });
-        let options =
-            options.fold(ClientOptions::new(), |all, (key, value)| all.with_config(key, value));
-        ReqwestConnector::default().connect(&options).ok()
-    };
-    let http = SINGLE_DELETIONS.get().cloned().or_else(connect)?;
-    let mut request = HttpRequest::new(HttpRequestBody::empty());
-    *request.method_mut() = "DELETE".parse().ok()?;
-    let url = s3.signed_url(request.method().clone(), name, SIGNED_FOR).await.ok()?;
-    *request.uri_mut() = url.as_str().parse().ok()?;
-    let is_deleted = http.execute(request).await.ok()?.status().is_success();
-    is_deleted.then(|| drop(SINGLE_DELETIONS.set(http)))
-}
-
 impl S3 {
     /// Sends a request about the object at a URL, and waits for its result.
     fn request<T, F>(&self, url: &Path, request: impl FnOnce(AmazonS3, Name) -> F) -> io::Result<T>
@@ -128,19 +113,34 @@ impl S3 {
         let (sender, result) = mpsc::channel();
         let request = request(client, name);
         runtime.spawn(async move { sender.send(request.await).is_ok() });
-        result
-            .recv()
-            .map_err(|_| io::Error::other("the request has failed; check the variables AWS_*"))?
-            .map_err(convert)
+        let began = Instant::now();
+        loop {
+            match result.recv_timeout(REPORT_EVERY) {
+                Ok(result) => return result.map_err(convert),
+                Err(RecvTimeoutError::Timeout) => {
+                    let seconds = began.elapsed().as_secs();
+                    tracing::warn!(target: "s3", "{SCHEME}{url} has not succeeded for {seconds} s; still trying");
+                }
+                Err(RecvTimeoutError::Disconnected) => {
+                    return Err(io::Error::other(
+                        "the request has failed; check the variables AWS_*",
+                    ));
+                }
+            }
+        }
     }
 
     fn write(&self, file: &Path, bytes: &[u8], mode: PutMode) -> io::Result<()> {
-        let payload = bytes.to_vec().into();
-        self.request(
-            file,
-            |s3, name| async move { s3.put_opts(&name, payload, mode.into()).await },
-        )?;
-        Ok(())
+        let payload = PutPayload::from(bytes.to_vec());
+        self.request(file, |s3, name| async move {
+            let put = || s3.put_opts(&name, payload.clone(), mode.clone().into());
+            match put().await {
+                // The library repeats neither a conditional write that has timed out, nor an upload
+                // that S3 has found idle (400 `RequestTimeout`).
+                Err(Error::Generic { .. }) => put().await.map(drop),
+                written => written.map(drop),
+            }
+        })
     }
 }
 
@@ -176,15 +176,7 @@ impl Store for S3 {
     }
 
     fn delete(&self, file: &Path) -> io::Result<()> {
-        self.request(file, |s3, name| async move {
-            if SINGLE_DELETIONS.get().is_some() && delete_singly(&s3, &name).await.is_some() {
-                return Ok(());
-            }
-            match s3.delete(&name).await {
-                Err(error) => delete_singly(&s3, &name).await.ok_or(error),
-                deleted => deleted,
-            }
-        })
+        self.request(file, |s3, name| async move { s3.delete(&name).await })
     }
 
     fn has_claims(&self, _: &Path) -> bool {
