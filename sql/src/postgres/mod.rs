@@ -192,6 +192,11 @@ impl Connection {
         }))
     }
 
+    /// Whether an error makes it ignore all requests until the next `Sync`.
+    pub fn is_skipping(&self) -> bool {
+        self.skips
+    }
+
     /// Rolls the open transaction back, so that its locks are free at once.
     pub async fn close(mut self) {
         self.roll_back().await;

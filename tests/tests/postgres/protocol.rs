@@ -26,6 +26,14 @@ fn the_start_negotiates_and_refuses_by_name() {
 }
 
 #[test]
+fn a_function_call_after_an_error_is_skipped() {
+    let (_emulator, mut wire) = with_table();
+    let call = message("F", &[0; 10]);
+    assert_eq!(wire.ask(&[parse("", "SELEC"), call, sync()]), ["ERROR 42601", "ready I"]);
+    assert_eq!(wire.run("SELECT 1"), "row 1; SELECT 1; ready I");
+}
+
+#[test]
 fn the_statements_of_a_batch_commit_together() {
     let (_emulator, mut wire) = with_table();
     assert_eq!(

@@ -48,7 +48,7 @@ pub(super) async fn connection(port: Arc<PostgresPort>, socket: Socket) {
     let (mut output, id) = (BytesMut::new(), port.databases.new_session_id());
     let opened = timeout(SIGN_IN_WITHIN, Box::pin(open(&port, &mut socket, packet, id))).await;
     let error = match opened.unwrap_or_else(|_| Err(violation("the sign-in has taken too long"))) {
-        Ok(None) => return,
+        Ok(None) => None, // libpq expects the end of TLS after a request to cancel, too
         Ok(Some((mut connection, visitor))) => {
             output = announce(&connection, id, &visitor);
             let ended =
@@ -230,7 +230,8 @@ impl Wire<'_> {
                 _ => return Err(violation(format!("invalid frontend message type {kind}"))),
             };
             is_ready = matches!(kind, b'Q' | b'S' | b'F');
-            let lacks_sync = is_ready && matches!(request, Request::Invalid(_));
+            let lacks_sync =
+                is_ready && matches!(request, Request::Invalid(_)) && !connection.is_skipping();
             connection.handle(request, self).await;
             if lacks_sync {
                 connection.handle(Request::Sync, self).await;

@@ -89,6 +89,11 @@ pub(super) static ROWS: &[Row] = &[
         "ARRAY(SELECT (word, catcode, catcode <> 'R', catdesc) FROM pg_catalog.pg_keywords)",
     ),
     sql(
+        "pg_available_extensions",
+        "> set name:name default_version:text comment:text",
+        "ARRAY(SELECT (name, default_version, comment) FROM pg_catalog.pg_available_extensions)",
+    ),
+    sql(
         "acldefault",
         "char oid > text[]",
         "ARRAY[format('%1$I=%2$s/%1$I', pg_get_userbyid(a2), CASE a1 WHEN 'r' THEN 'arwdDxt' WHEN 's' THEN 'rwU' WHEN 'n' THEN 'UC' WHEN 'd' THEN 'CTc' ELSE 'U' END)]",

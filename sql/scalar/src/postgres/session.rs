@@ -72,6 +72,7 @@ pub(super) static ROWS: &[Row] = &[
         "coalesce(nullif(current_setting('role'), 'none')::name, session_user)",
     ),
     sql("session_user", "> name", "current_setting('session_authorization')::name"),
+    varying("pg_has_role", "name text > bool", Statement, has_role),
     sql("current_schema", "> name", "(current_schemas(false))[1]"),
     sql(
         "current_schemas",
@@ -94,12 +95,18 @@ pub(super) static ROWS: &[Row] = &[
     strict("pg_encoding_to_char", "int4 > name", |_, a| {
         Ok(if a[0].int()? == 6 { "UTF8" } else { "" }.into())
     }),
+    sql(
+        "pg_char_to_encoding",
+        "name > int4",
+        "CASE WHEN upper(a1) IN ('UTF8', 'UTF-8') THEN 6 ELSE -1 END",
+    ),
+    sql("getdatabaseencoding pg_client_encoding", "> name", "'UTF8'::name"),
     sql("pg_is_in_recovery", "> bool", "false"),
     sql("pg_my_temp_schema", "> oid", "0::oid"),
     sql("pg_is_other_temp_schema pg_relation_is_publishable", "oid > bool", "a1 IS NULL"),
     sql("pg_table_is_visible", "oid > bool", VISIBLE),
     sql(
-        "pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible",
+        "pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible pg_statistics_obj_is_visible",
         "oid > bool",
         "a1 < 16384",
     ),
@@ -235,6 +242,18 @@ pub static CURRENT_USER: Function = Function::new("CURRENT_USER", |call, _| {
     Ok(role.or_else(|| client.setting("session_authorization")).into())
 })
 .with_volatility(Statement);
+
+/// An administrator has every role, and no one else has one of PostgreSQL's own.
+fn has_role(call: &Call<'_>, values: &[Datum]) -> Result<Datum> {
+    let Ok(role) = values[0].text() else { return Ok(Datum::Null) };
+    let client = connection(call)?;
+    let is = |setting, value| client.setting(setting).is_some_and(|found| found == value);
+    let has = is("is_superuser", "on") || is("role", role) || is("session_authorization", role);
+    if has || role.starts_with("pg_") {
+        return Ok(has.into());
+    }
+    Err(Error::unsupported("pg_has_role is not supported for this role"))
+}
 
 /// The error for a setting that does not exist.
 pub fn unknown_setting(name: &str) -> Error {
