@@ -126,7 +126,7 @@ async fn work(
 ) -> Result<(), Exit> {
     let end = load::End::after(arguments.seconds)?;
     let clients = (1..=u32::from(arguments.clients)).map(|number| {
-        let random = Random(seed.wrapping_add(u64::from(number) << 32));
+        let random = Random::new(seed.wrapping_add(u64::from(number) << 32));
         Client { number, lists: lists.clone(), random }.work(end.clone())
     });
     load::with_bar(bar, load::until_stopped(load::spawn(clients))).await

@@ -236,7 +236,7 @@ impl Clients {
     }
 
     async fn transfers(self, client: u32) -> Result<(), Error> {
-        let mut random = Random(self.journal.now_ns() ^ u64::from(client) << 48);
+        let mut random = Random::new(self.journal.now_ns() ^ u64::from(client) << 48);
         loop {
             let from = random.below(ACCOUNTS);
             let to = (from + 1 + random.below(ACCOUNTS - 1)) % ACCOUNTS;

@@ -227,7 +227,7 @@ impl Rows {
 
     /// Looks up an imported row by its value in `column`.
     async fn read(self, column: &'static str, number: u64) -> Result<(), Error> {
-        let id = Random(number).next() % self.imported * GAP;
+        let id = Random::new(number).next() % self.imported * GAP;
         let (column_index, sql) = match column {
             "id" => (0, "SELECT * FROM imported WHERE id = @value"),
             _ => (1, "SELECT * FROM imported WHERE a = @value"),
@@ -253,7 +253,7 @@ fn mutation(table: &str, id: u64) -> Mutation {
 /// Returns the row with the given id. The other values are derived from the id, and the value of
 /// column `a` is unique.
 fn row(id: u64) -> Row {
-    let mut random = Random(id);
+    let mut random = Random::new(id);
     let mut column = || Value::Int64(random.next() as i64);
     let a = column();
     let b = column();

@@ -53,10 +53,12 @@ pub use workloads::{Command, run};
 
 use client::{Database, Error, Transaction};
 use command::exit::Exit;
+use rand::{RngExt, SeedableRng};
 use sql::{Mutation, MutationKind, Row, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use tally::retry;
+use truetime::SeededRng;
 
 fn failed(error: impl Into<Error>) -> Exit {
     let error = error.into();
@@ -88,30 +90,31 @@ async fn spread_table(database: &Arc<Database>, table: &str, cuts: &[Value]) -> 
     retry(async || Ok(database.deal(table, cuts).await?)).await
 }
 
-/// A simple random number generator (SplitMix64).
-struct Random(u64);
+/// Seeded numbers and bytes for the workloads.
+struct Random(SeededRng);
 
 impl Random {
+    fn new(seed: u64) -> Random {
+        Random(SeededRng::seed_from_u64(seed))
+    }
+
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        self.0.random()
     }
 
     fn below(&mut self, below: usize) -> usize {
-        ((self.next() >> 32) as usize) % below
+        self.0.random_range(..below)
     }
 
     /// Returns a number from `low` to `high`, both included.
     fn between(&mut self, low: i64, high: i64) -> i64 {
-        low + self.below((high - low + 1) as usize) as i64
+        self.0.random_range(low..=high)
     }
 
     fn bytes(&mut self, count: usize) -> Vec<u8> {
-        let words = (0..count.div_ceil(8)).flat_map(|_| self.next().to_le_bytes());
-        words.take(count).collect()
+        let mut bytes = vec![0; count];
+        self.0.fill(&mut bytes[..]);
+        bytes
     }
 }
 
@@ -148,7 +151,7 @@ mod tests {
 
     #[test]
     fn random_bytes_are_as_many_as_asked_for() {
-        let mut random = Random(1);
+        let mut random = Random::new(1);
         for count in [0, 1, 8, 100] {
             assert_eq!(random.bytes(count).len(), count);
         }

@@ -99,7 +99,7 @@ impl Bench {
 
     /// Returns the median latencies of the layer and of the API.
     async fn medians(&self, operation: Operation, rounds: u32) -> Result<[Duration; 2], Error> {
-        let mut random = Random(1);
+        let mut random = Random::new(1);
         let mut latencies = [Vec::new(), Vec::new()];
         let mut sides = [Side::Layer, Side::Api];
         for _ in 0..rounds {
@@ -170,7 +170,7 @@ impl Bench {
 }
 
 fn row_of(id: usize, value_bytes: usize) -> Row {
-    vec![(id as i64).into(), Random(id as u64).bytes(value_bytes).into()]
+    vec![(id as i64).into(), Random::new(id as u64).bytes(value_bytes).into()]
 }
 
 fn mutation(row: Row) -> Mutation {

@@ -145,7 +145,7 @@ async fn fill(database: &Arc<Database>, arguments: &Arguments) -> Result<Timesta
 /// Returns a row's value, which is derived from its key. Shorter values are prefixes of longer
 /// ones.
 fn value_of(id: i64, bytes: usize) -> Vec<u8> {
-    Random(id as u64).bytes(bytes)
+    Random::new(id as u64).bytes(bytes)
 }
 
 /// Runs `readers` readers, and returns the sorted latencies of all reads.
@@ -160,7 +160,7 @@ async fn read_for(
         let database = database.clone();
         let rows = arguments.rows as usize;
         async move {
-            let mut random = Random(u64::from(number) + 1);
+            let mut random = Random::new(u64::from(number) + 1);
             let mut latencies = Vec::new();
             while Instant::now() < until {
                 let id = random.below(rows) as i64;

@@ -90,7 +90,7 @@ async fn search(
     time: Duration,
 ) -> Result<Vec<Duration>, Exit> {
     let mut connection = store.connect().await.map_err(failed)?;
-    let (mut random, start) = (Random(0), Instant::now());
+    let (mut random, start) = (Random::new(0), Instant::now());
     let mut times = Vec::new();
     while start.elapsed() < time {
         let id = random.between(0, rows - 1);

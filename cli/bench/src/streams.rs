@@ -137,7 +137,7 @@ impl Writers {
     }
 
     async fn write(self: Arc<Self>, kind: Kind, table: usize) -> Result<(), Error> {
-        let mut random = Random(self.keys.fetch_add(1, Relaxed));
+        let mut random = Random::new(self.keys.fetch_add(1, Relaxed));
         let (id, body) = (random.next().cast_signed(), Value::Bytes(random.bytes(BODY_BYTES)));
         let name = TABLES[table];
         if let Kind::Insert = kind {

@@ -188,7 +188,7 @@ async fn work(
             accounts: preparation.accounts.clone(),
             tally: tally.clone(),
             certificates: preparation.certificates.clone(),
-            random: Random(u64::from(number) + 1),
+            random: Random::new(u64::from(number) + 1),
             with_sql: arguments.sql,
         };
         client.work(end.clone())

@@ -130,7 +130,7 @@ async fn measure(opened: &Opened, arguments: &Arguments, bar: &ProgressBar) -> R
         value_bytes: arguments.value_bytes as usize,
         with_sql: arguments.sql,
     };
-    let mut random = Random(0);
+    let mut random = Random::new(0);
     for _ in 0..WARMING_UP {
         rows.write(&mut random).await.map_err(failed)?;
     }
@@ -239,7 +239,7 @@ async fn write_for(
 }
 
 async fn write_until(rows: Rows, seed: u64, until: Instant) -> Result<Work, Error> {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut work = Work::default();
     while Instant::now() < until {
         let began = Instant::now();

@@ -92,7 +92,7 @@ struct Keys {
 
 impl Keys {
     async fn put(self, folder: &'static str, number: u64) -> Result<(), Error> {
-        let value = Random(number).bytes(self.value_bytes).into();
+        let value = Random::new(number).bytes(self.value_bytes).into();
         let request = PutRequest { key: key(folder, number), value };
         let PutResponse {} = self.call(number, "/etcdserverpb.KV/Put", request).await?;
         Ok(())
@@ -100,11 +100,11 @@ impl Keys {
 
     /// Reads one of the keys that were written before the measurement, and checks its value.
     async fn read(self, number: u64, rows: u64, serializable: bool) -> Result<(), Error> {
-        let row = Random(number).next() % rows;
+        let row = Random::new(number).next() % rows;
         let request = RangeRequest { key: key("read", row), serializable };
         let answer: RangeResponse = self.call(number, "/etcdserverpb.KV/Range", request).await?;
         match &answer.kvs[..] {
-            [found] if found.value == Random(row).bytes(self.value_bytes) => Ok(()),
+            [found] if found.value == Random::new(row).bytes(self.value_bytes) => Ok(()),
             _ => Err(internal_error(format!("key {row} is missing or has a wrong value"))),
         }
     }

@@ -92,7 +92,7 @@ async fn measure(arguments: &Arguments) -> Result<(), Exit> {
     each(1, batches, move |batch| filling.clone().fill(batch)).await?;
     let reading = sessions.clone();
     let rows = batches * BATCH_ROWS;
-    let read = move |number| reading.clone().read(Random(number).next() % rows);
+    let read = move |number| reading.clone().read(Random::new(number).next() % rows);
     let (load, ()) = during(arguments.clients, some_seconds(arguments.seconds), read).await?;
     print("read", arguments.clients, &load, &mut results);
     let change = move |_| sessions.clone().change();
@@ -179,7 +179,12 @@ impl Sessions {
             let database = format!("{INSTANCE}/databases/{database}");
             let request = CreateSessionRequest { database, session: None };
             let name = client.create_session(request).await.map_err(refused)?.into_inner().name;
-            all.push(Session { client: client.clone(), name, random: Random(number), row: number });
+            all.push(Session {
+                client: client.clone(),
+                name,
+                random: Random::new(number),
+                row: number,
+            });
         }
         Ok(Sessions(Arc::new(Mutex::new(all))))
     }

@@ -102,7 +102,7 @@ async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit
             let mut tasks = Tasks::new();
             for seed in seeds {
                 let file = file.clone();
-                tasks.spawn_blocking(move || file.repeat(statement, Random(seed), until));
+                tasks.spawn_blocking(move || file.repeat(statement, Random::new(seed), until));
             }
             tasks
         };
@@ -150,7 +150,7 @@ async fn warm_up(
         let mut client = Client {
             connection: store.connect().await?,
             forum,
-            random: Random(seed),
+            random: Random::new(seed),
             last_comment: last_comment.clone(),
         };
         for _ in 0..WARM_UP_RUNS {

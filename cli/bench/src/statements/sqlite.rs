@@ -151,7 +151,8 @@ mod tests {
         for posts in [500, 300] {
             let file = File::load(folder.path(), Forum { posts }).expect("it is loaded");
             for statement in Statement::value_variants() {
-                file.repeat(*statement, Random(1), Instant::now()).expect("the result is right");
+                file.repeat(*statement, Random::new(1), Instant::now())
+                    .expect("the result is right");
             }
             let connection = file.connect().expect("it opens");
             let sql = "SELECT COUNT(*), SUM(likes), (SELECT COUNT(*) FROM comments) FROM posts";

@@ -74,7 +74,7 @@ impl Dataset for Records {
 
 /// A text that hardly compresses.
 fn body(id: i64) -> Value {
-    let mut random = Random(id as u64);
+    let mut random = Random::new(id as u64);
     let mut text = String::new();
     for _ in 0..ROW_NUMBERS {
         let _ = write!(text, "{:016x}", random.next()); // writing to a string cannot fail
@@ -123,7 +123,7 @@ async fn measure(store: &Store, arguments: &Arguments) -> Result<(), Exit> {
     let mut clients = Vec::new();
     for number in 0..arguments.clients {
         let connection = store.connect().await.map_err(failed)?;
-        let random = Random(Random(number.into()).next());
+        let random = Random::new(Random::new(number.into()).next());
         clients.push(Client { connection, random, rows: arguments.rows });
     }
     println!("\n{HEADER}");

@@ -159,7 +159,7 @@ impl Phase {
                 connection: store.connect().await.map_err(failed)?,
                 scale,
                 warehouse: i64::from(number) % scale.warehouses + 1,
-                random: Random((u64::from(clients) << 16) | u64::from(number)),
+                random: Random::new((u64::from(clients) << 16) | u64::from(number)),
             });
         }
         let before = arguments.backend.processor_time()?;

@@ -44,7 +44,7 @@ impl Dataset for Scale {
     fn generate(self, part: u64) -> Vec<Batch> {
         let warehouse = part as i64 / DISTRICTS + 1;
         let district = part as i64 % DISTRICTS + 1;
-        let mut part = Part { scale: self, warehouse, district, random: Random(part) };
+        let mut part = Part { scale: self, warehouse, district, random: Random::new(part) };
         let items = self.items * (district - 1) / DISTRICTS + 1..=self.items * district / DISTRICTS;
         let mut batches = vec![
             ("district", vec![part.district()]),

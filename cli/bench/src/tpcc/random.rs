@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn numbers_cover_their_ranges() {
         let scale = Scale { warehouses: 4, customers: 10, items: 100 };
-        let mut random = Random(1);
+        let mut random = Random::new(1);
         let others: BTreeSet<i64> = (0..100).map(|_| random.other_warehouse(scale, 2)).collect();
         assert_eq!(others, BTreeSet::from([1, 3, 4]));
         let customers: BTreeSet<i64> = (0..1_000).map(|_| random.customer(scale)).collect();

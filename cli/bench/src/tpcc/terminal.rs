@@ -56,7 +56,10 @@ impl Terminal {
         loop {
             let Terminal { scale, warehouse, .. } = *self;
             let connection = &mut self.connection;
-            match (Attempt { connection, scale, warehouse, random: Random(seed) }).run(kind).await {
+            match (Attempt { connection, scale, warehouse, random: Random::new(seed) })
+                .run(kind)
+                .await
+            {
                 Ok(outcome) => {
                     return Ok(Finished { kind, outcome, latency: began.elapsed(), aborts });
                 }
@@ -89,7 +92,7 @@ mod tests {
         let scale = Scale { warehouses: 2, customers: 10, items: 100 };
         let store = backend.load(scale).await.expect("it is loaded");
         let connection = store.connect().await.expect("it connects");
-        let mut terminal = Terminal { connection, scale, warehouse: 2, random: Random(1) };
+        let mut terminal = Terminal { connection, scale, warehouse: 2, random: Random::new(1) };
         let before = Totals::read(&mut terminal.connection).await.expect("readable");
         let mut expected = before;
         for kind in deck() {

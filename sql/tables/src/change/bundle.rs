@@ -131,9 +131,9 @@ fn merged(old: &str, new: &str) -> Result<(String, BTreeMap<String, ProtoKind>)>
     if all.is_empty() {
         return Err(invalid());
     }
-    let set: Vec<u8> = all.iter().flat_map(|file| file.set).copied().collect();
+    let set: Vec<u8> = all.iter().flat_map(|file| &file.set).copied().collect();
     check_size(&set)?;
-    let types = all.into_iter().flat_map(|file: Described<'_>| file.types).collect();
+    let types = all.into_iter().flat_map(|file: Described| file.types).collect();
     Ok((BASE64_STANDARD.encode(set), types))
 }
 
