@@ -191,7 +191,7 @@ impl Folder {
 
 impl Description {
     pub fn new(id: u64, replicas: u32, groups: u32, retention_s: u64) -> Description {
-        let (format, level, id) = (FORMAT_LEVELS, NEWEST, format!("{id:016x}"));
+        let (format, level, id) = (FORMAT_LEVELS, proto::level::OLDEST, format!("{id:016x}"));
         Description { format, level, id, replicas, groups, retention_s, users: false }
     }
 }

@@ -155,6 +155,8 @@ async fn serve(
     let databases = databases(server)?;
     databases.query_memory().set_limit(*query_memory);
     databases.query_memory().set_disk_limit(options.query_disk);
+    let (device, bytes) = handle.disk_reserve();
+    databases.query_memory().keep_disk_reserve(sql::sorter::Reserve { device, bytes });
     options.log_slow.into_iter().for_each(|limit| databases.log_slow_statements(limit));
     let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
     statements.handle().spawn(recorder.clone().run());

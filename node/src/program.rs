@@ -5,16 +5,15 @@ use crate::backups::Backups;
 use crate::console::Recorder;
 use crate::threads::Pulse;
 use access::Guard;
+use cluster::metrics::Page;
 use cluster::{Condition, Program};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::NodeId;
 use sql::Load;
-use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use txn::histogram::{BOUNDS_US, Histogram};
 use txn::server::tally::Cause;
 
 /// The parts of the process that these answers come from.
@@ -136,7 +135,7 @@ impl Parts {
         let meters = self.recorder.meters().await;
         let databases = self.recorder.databases();
         let statements = databases.statement_totals();
-        let mut page = Page(String::new());
+        let mut page = Page::default();
         page.counter(
             "commits_total",
             "Commits that this node has decided.",
@@ -144,10 +143,7 @@ impl Parts {
         );
         page.family("aborts_total", "counter", "Attempts that a group led here has aborted.");
         for (cause, name) in Cause::ALL {
-            page.line(
-                format_args!("aborts_total{{cause=\"{name}\"}}"),
-                meters.tally.aborts[cause as usize],
-            );
+            page.series("aborts_total", &[("cause", &name)], meters.tally.aborts[cause as usize]);
         }
         page.counter(
             "reads_total",
@@ -210,58 +206,25 @@ impl Parts {
             );
         }
         if let Some(server) = &self.server {
-            page.of_server(server, databases.load());
+            server.render(&mut page, databases.load());
         }
         page.0
     }
 }
 
-/// Text in the format of Prometheus. Its client library cannot take a finished histogram.
-struct Page(String);
-
-impl Page {
-    fn of_server(&mut self, server: &ServerParts, load: Load) {
-        self.gauge("statements_waiting", "Statements that wait for a processor.", load.waiting);
-        self.counter(
+impl ServerParts {
+    fn render(&self, page: &mut Page, load: Load) {
+        page.gauge("statements_waiting", "Statements that wait for a processor.", load.waiting);
+        page.counter(
             "statements_refused_total",
             "Statements refused under overload.",
             load.refused,
         );
         let help = "Lines of the log that were not read in time.";
-        self.counter("log_lines_dropped_total", help, (server.dropped_lines)());
-        if let Some(oldest) = server.backups.oldest() {
+        page.counter("log_lines_dropped_total", help, (self.dropped_lines)());
+        if let Some(oldest) = self.backups.oldest() {
             let help = "Age of the newest restorable time, in the schedule where it is oldest.";
-            self.gauge("backup_age_seconds", help, oldest.as_secs_f64());
+            page.gauge("backup_age_seconds", help, oldest.as_secs_f64());
         }
-    }
-
-    fn family(&mut self, name: &str, kind: &str, help: &str) {
-        self.0 += &format!("# HELP meridian_{name} {help}\n# TYPE meridian_{name} {kind}\n");
-    }
-
-    fn line(&mut self, series: impl Display, value: impl Display) {
-        self.0 += &format!("meridian_{series} {value}\n");
-    }
-
-    fn counter(&mut self, name: &str, help: &str, value: u64) {
-        self.family(name, "counter", help);
-        self.line(name, value);
-    }
-
-    fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
-        self.family(name, "gauge", help);
-        self.line(name, value);
-    }
-
-    fn histogram(&mut self, name: &str, help: &str, histogram: &Histogram) {
-        self.family(name, "histogram", help);
-        let mut count = 0;
-        for (bound_us, more) in BOUNDS_US.into_iter().zip(histogram.buckets) {
-            count += more;
-            self.line(format_args!("{name}_bucket{{le=\"{}\"}}", bound_us as f64 / 1e6), count);
-        }
-        self.line(format_args!("{name}_bucket{{le=\"+Inf\"}}"), histogram.count());
-        self.line(format_args!("{name}_sum"), histogram.sum_us as f64 / 1e6);
-        self.line(format_args!("{name}_count"), histogram.count());
     }
 }

@@ -106,7 +106,8 @@ impl Replica {
         // its empty tablet.
         let told =
             self.acceptor.log.in_force_at(self.applied).configuration.is_witness(to) == witness;
-        let can = told && (witness || !(self.is_witness() || self.wants_tablet));
+        let has_rows = !(self.is_witness() || self.wants_tablet);
+        let can = told && (witness || has_rows && !self.shortages.refuses_snapshot(to));
         let again_after = self.again_after(now, None);
         let Role::Leader(leading) = &mut self.role else { return None };
         let under_way = leading.peers.values_mut().filter_map(|peer| peer.sending()).count();
@@ -204,7 +205,7 @@ impl Replica {
             let Some(sending) = peer.sending().filter(|s| now.after(s.again_after)) else {
                 continue;
             };
-            if silent {
+            if silent || !empty && self.shortages.refuses_snapshot(*node) {
                 out.forget.push(sending.id);
                 peer.refill = None;
                 peer.probe(next);
@@ -242,6 +243,9 @@ impl Replica {
         if old {
             return self.report_log(from, ballot, out);
         }
+        if !data.is_empty() && self.shortages.refuses_snapshot(self.config.node) {
+            return self.drop_parts(out);
+        }
         if index == 0 && self.receiving.is_none_or(|receiving| receiving.id != id) {
             self.receiving = Some(Receiving { id, next: 0 });
         }
@@ -268,6 +272,13 @@ impl Replica {
         self.receiving = None;
         self.install(base, out);
         self.report_log(from, ballot, out);
+    }
+
+    /// Deletes the parts of a snapshot for which the disk has no room (M2).
+    pub(crate) fn drop_parts(&mut self, out: &mut Output) {
+        if self.shortages.refuses_snapshot(self.config.node) && self.receiving.take().is_some() {
+            out.writes.push(Write::StageFirst(Default::default()));
+        }
     }
 
     /// Installs a received snapshot (P6). The snapshot replaces the applied state and the log up to

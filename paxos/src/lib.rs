@@ -88,7 +88,8 @@
 //! ## Contents
 //! `ballot`, `log`, `quorum` and `configuration` define the data types. `acceptor` is the part that
 //! is active in every replica, whatever its role. `election`, `proposer`, `lease`, `progress`,
-//! `catch_up`, `membership`, `transfer`, `sleep` and `rest` add more; `replica` ties them together.
+//! `catch_up`, `membership`, `transfer`, `sleep`, `rest` and `room` add more; `replica` ties them
+//! together.
 //! [`Message`] lists every message, along with the writes that must be on disk before it is sent.
 //! `tests/scripts/paxos` has example runs.
 //!
@@ -124,6 +125,7 @@ mod refill;
 mod replica;
 mod rest;
 mod rivals;
+mod room;
 mod sleep;
 mod transfer;
 
@@ -137,4 +139,5 @@ pub use message::{
     Message, Output, Payload, Prepare, ReplicaId, SnapshotId, Write,
 };
 pub use replica::{Replica, Slots, Stored, new_seat};
+pub use room::Shortages;
 pub use sleep::Asleep;

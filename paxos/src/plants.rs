@@ -23,6 +23,10 @@ proto::faults! {
     Sickness {
         /// A witness drops entries that only the leader has in a tablet.
         WITNESS_TRUNCATES "witness-truncates" "P17",
+        /// A member accepts entries although its disk is nearly full.
+        ENTRIES_IGNORE_ROOM "entries-ignore-room" "M2",
+        /// A member takes a snapshot although its disk is below its reserve.
+        SNAPSHOT_IGNORES_ROOM "snapshot-ignores-room" "M2",
     }
     Distance {
         /// A leader counts each vote with its own length of a lease.

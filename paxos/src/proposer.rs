@@ -307,11 +307,25 @@ impl Replica {
         if !self.follow_ballot(now, from, accept.ballot, out) {
             return;
         }
-        self.keep_if_early(&accept);
+        self.drop_parts(out);
+        let has_room = !self.refuses_entries(accept.chosen);
+        if has_room {
+            self.keep_if_early(&accept);
+        } else if accept.entries.is_empty() {
+            self.early.clear();
+        } else {
+            return; // M2
+        }
         let Accept { ballot, prev, entries, chosen, truncate, sleep, sent } = accept;
         let sent = if self.acceptor.is_released() { Timestamp::MIN } else { sent }; // L8
         let wrote = !entries.is_empty();
         match self.acceptor.accept(prev, entries, self.chosen, out) {
+            // M2: a gap would make the leader send the entries again. This answer renews its lease.
+            Err(_) if !has_room => {
+                let (upto, applied) = (self.acceptor.held, self.applied);
+                let accepted = Accepted { ballot, upto, applied, asleep: false, sent };
+                out.send_after.push((from, Message::Accepted(accepted)));
+            }
             Err(hint) => {
                 let prev = prev.slot;
                 out.send_after.push((from, Message::Gap(Gap { ballot, prev, hint, sent })));
@@ -454,8 +468,9 @@ impl Replica {
         let upto = if times(4 << outdated_snapshots.min(OUTDATED_SNAPSHOTS_MAX)) {
             self.applied
         } else {
-            let needed = leading.peers.values_mut().map(|peer| {
-                let silent = now.after(peer.heard.plus_micros(silent_us));
+            let needed = leading.peers.iter_mut().map(|(node, peer)| {
+                let silent = now.after(peer.heard.plus_micros(silent_us))
+                    || self.shortages.exhausted.contains(node);
                 match peer.sending() {
                     // Keep the entries after the snapshot: the member needs them once it has
                     // installed the snapshot.

@@ -32,9 +32,9 @@ impl Replica {
         self.wants_tablet
     }
 
-    /// Whether the replica cannot apply entries, and so should not lead.
+    /// Whether the replica cannot apply or store entries, and so should not lead.
     pub(crate) fn is_stuck(&self) -> bool {
-        self.stands_still || self.wants_tablet
+        self.stands_still || self.wants_tablet || self.is_spared(self.config.node)
     }
 
     pub(crate) fn ask_for_tablet(&self, leader: NodeId, ballot: Ballot, out: &mut Output) {

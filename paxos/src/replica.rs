@@ -10,6 +10,7 @@ use crate::log::{Configured, Log};
 use crate::message::{Accept, Base, Entry, Invitation, Message, Output, Payload, ReplicaId, Write};
 use crate::proposer::Leading;
 use crate::rivals::Rivalry;
+use crate::room::Shortages;
 use proto::{Ballot, NodeId, Seat, Slot};
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,6 +107,7 @@ pub struct Replica {
     /// See [`set_round_trip`](Self::set_round_trip).
     pub(crate) round_trip_us: u64,
     pub(crate) rivalry: Rivalry,
+    pub(crate) shortages: Shortages,
     rng: SeededRng,
 }
 
@@ -153,6 +155,7 @@ impl Replica {
             election_at: Timestamp::MIN,
             round_trip_us: 0,
             rivalry: Rivalry::default(),
+            shortages: Shortages::default(),
             config,
             rng,
         };
@@ -400,13 +403,6 @@ impl Replica {
         let chosen = self.chosen;
         let applied = self.applied;
         Slots { first: log.first(), last: log.last_slot(), chosen, applied }
-    }
-
-    /// Returns the fields of [`slots`](Self::slots) as a tuple, in the same order.
-    #[deprecated(note = "use `slots`, which names them")]
-    pub fn positions(&self) -> (Slot, Slot, Slot, Slot) {
-        let Slots { first, last, chosen, applied } = self.slots();
-        (first, last, chosen, applied)
     }
 
     /// Returns the entry at `slot`, if it is in the log.

@@ -47,6 +47,9 @@ impl Replica {
         let fit = configuration.voters.contains(&to) && !configuration.is_witness(to);
         let give_up_us = (self.config.lease_ms + self.config.election_jitter_ms) * 1_000;
         let me = self.config.node;
+        if self.is_cramped_alone(to) {
+            return Err(format!("{to} cannot lead: its disk is nearly full"));
+        }
         if self.retiring {
             return Err(format!("{me} is about to stop"));
         }
@@ -171,11 +174,11 @@ impl Replica {
 
     /// Abandons a transfer that is taking too long. Starts a transfer if this replica should not be
     /// the leader because it is a witness, cannot apply entries (E6), is no longer a voter, or has
-    /// a slow disk.
+    /// a slow or full disk.
     pub(crate) fn tick_transfer(&mut self, now: Interval) {
         let Configured { at, configuration } = self.acceptor.log.in_force();
         let gone = !configuration.is_voter(self.config.node) && at.slot <= self.applied;
-        let unfit = self.is_witness() || self.is_stuck();
+        let unfit = self.is_witness() || self.is_stuck() || self.successor_with_room(now).is_some();
         let Role::Leader(leading) = &mut self.role else { return };
         if leading.transfer.is_some_and(|transfer| now.after(transfer.give_up_after)) {
             leading.transfer = None;
@@ -187,9 +190,12 @@ impl Replica {
         }
         let fit =
             |node: &NodeId| configuration.voters.contains(node) && !configuration.is_witness(*node);
+        let has_room = |node: &NodeId| !self.shortages.cramped.contains(node);
         let candidates =
             leading.peers.iter().filter(|(node, peer)| fit(node) && !peer.wants_tablet);
-        if let Some((to, _)) = candidates.max_by_key(|(_, peer)| (peer.accepted, peer.heard)) {
+        if let Some((to, _)) =
+            candidates.max_by_key(|(node, peer)| (has_room(node), peer.accepted, peer.heard))
+        {
             let to = *to;
             let _ = self.transfer(now, to);
             if let Role::Leader(leading) = &mut self.role

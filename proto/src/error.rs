@@ -87,6 +87,9 @@ pub enum Error {
     /// The deadline passed before a reply arrived.
     #[error("deadline exceeded: {0}")]
     DeadlineExceeded(String),
+    /// A disk lacks the room, and nothing was done (level 9).
+    #[error("{0}")]
+    DiskFull(String),
 }
 
 impl Error {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// The newest level that this program reads.
-pub const NEWEST: u32 = 8;
+pub const NEWEST: u32 = 9;
 /// The level of the previous release. Programs that read less are refused, and a universe of a lower
 /// level counts as one of this level.
 pub const OLDEST: u32 = 8;
@@ -46,7 +46,11 @@ impl Encoded for ControlReply {}
 
 impl<T: Encoded> Encoded for Result<T, Error> {
     fn level(&self) -> u32 {
-        self.as_ref().map_or(OLDEST, Encoded::level)
+        match self {
+            Ok(answer) => answer.level(),
+            Err(Error::DiskFull(_)) => 9,
+            Err(_) => OLDEST,
+        }
     }
 }
 

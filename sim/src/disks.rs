@@ -1,13 +1,13 @@
-//! Disks that writes fill, and disks that delay writes (Y19, Z2, Z22).
+//! Disks that writes fill, and disks that delay writes (Y19, Z2, Z22, M2).
 //!
-//! Only rows and portions take space: logs are truncated, and a snapshot replaces a tablet. A real
+//! Rows, portions and the parts of snapshots take space. Logs do not, because they are truncated. A real
 //! reserve holds what arrives between two looks at the disk. This one is small, so each write is reported.
 
 use crate::history::Violation;
 use crate::node::Action;
 use crate::tally::Fault;
 use crate::world::World;
-use proto::{Key, NodeId};
+use proto::{GroupId, Key, NodeId};
 use rand::RngExt;
 use spanserver::Server;
 use spanserver::disks::{Full, Shortage, Space};
@@ -32,23 +32,31 @@ pub(crate) struct Disks {
     busy: BTreeMap<NodeId, u64>,
     /// The wide versions, each with the nodes that have its space.
     wide: BTreeMap<(Key, Timestamp), BTreeSet<NodeId>>,
+    /// The space of the parts that each node has of each snapshot.
+    parts: BTreeMap<(NodeId, GroupId), u64>,
+    spaces: BTreeMap<NodeId, Space>,
     full: Full,
     /// Whether the shortage has begun during a staged commit. Its portions may then have to wait.
     has_robbed: bool,
 }
 
 impl Disks {
-    /// Whether a disk may lack the room for a request, even if it has its reserve free.
-    pub fn is_any_small(&self) -> bool {
-        !self.small.is_empty()
-    }
-
     /// The space that a write takes.
     fn charge(&mut self, node: NodeId, op: &WriteOp) -> u64 {
+        if let WriteOp::StageVersion { group, .. } = op {
+            *self.parts.entry((node, *group)).or_default() += op.payload_bytes();
+            return op.payload_bytes();
+        }
         let WriteOp::PutVersion { key, at, value: Some(_), .. } = op else { return 0 };
         let is_new = op.payload_bytes() < WIDE_BYTES
             || self.wide.entry((key.clone(), *at)).or_default().insert(node);
         if is_new { op.payload_bytes() } else { 0 }
+    }
+
+    /// The space that a write returns. A snapshot replaces a tablet of about its size.
+    fn refund(&mut self, node: NodeId, op: &WriteOp) -> u64 {
+        let (WriteOp::DropStage { group } | WriteOp::InstallStage { group }) = op else { return 0 };
+        self.parts.remove(&(node, *group)).unwrap_or(0)
     }
 }
 
@@ -58,12 +66,17 @@ impl World {
         let size = rng.random_range(0..3);
         let free = RESERVE_BYTES + rng.random_range(0..[300, 3_000, 4 * RESERVE_BYTES][size]);
         let until_ns = self.now_ns() + rng.random_range(1..=4) * self.options.outage_us * 1_000;
-        self.note(|| format!("each disk has {free} bytes free"));
+        self.leave_free(&self.node_ids(), free, until_ns);
+    }
+
+    /// Leaves some disks so many bytes, until a time. The others become large.
+    pub(crate) fn leave_free(&mut self, small: &[NodeId], free: u64, until_ns: u64) {
+        self.note(|| format!("the disks of {small:?} have {free} bytes free"));
         let nodes = self.node_ids();
+        self.disks.parts.clear();
         self.disks.has_robbed = nodes.iter().any(|node| self.has_portions(*node));
         self.disks.wide.values_mut().for_each(|charged| charged.extend(&nodes));
-        self.disks.small =
-            self.node_ids().into_iter().map(|node| (node, (free, until_ns))).collect();
+        self.disks.small = small.iter().map(|node| (*node, (free, until_ns))).collect();
         self.schedule(0, Action::LookAtDisks);
     }
 
@@ -91,13 +104,12 @@ impl World {
     pub(crate) fn report_disks(&mut self) {
         let space = |(node, (free, _)): (&NodeId, &(u64, u64))| {
             let owed = self.nodes.get(node).and_then(|of| of.server.as_ref());
-            (*node, Space::of(*free, owed.map_or(0, Server::owed_bytes), RESERVE_BYTES))
+            let before = self.disks.spaces.get(node).copied().unwrap_or_default();
+            (*node, before.next(*free, owed.map_or(0, Server::owed_bytes), RESERVE_BYTES))
         };
         let spaces = BTreeMap::from_iter(self.disks.small.iter().map(space));
         let full = spaces.iter().filter(|(_, space)| space.is_full);
-        self.disks.full = full
-            .map(|(node, of)| (*node, Shortage { answers: true, is_starved: of.is_starved }))
-            .collect();
+        self.disks.full = full.map(|(node, of)| (*node, Shortage::of(*of))).collect();
         // In a sick world, the probes report the full disks.
         for (node, host) in self.nodes.iter_mut().filter(|_| self.sickness.is_none()) {
             let Some(server) = &mut host.server else { continue };
@@ -105,13 +117,18 @@ impl World {
             server.disks.see(spaces.get(node).copied().unwrap_or_default());
             server.disks.is_busy = self.disks.busy.contains_key(node);
         }
+        self.disks.spaces = spaces;
     }
 
     /// A write that finds no space would end the process.
     pub(crate) fn take_space(&mut self, node: NodeId, ops: &[WriteOp]) -> Result<(), Violation> {
-        let bytes = ops.iter().map(|op| self.disks.charge(node, op)).sum();
+        let (mut bytes, mut returned) = (0, 0);
+        for op in ops {
+            returned += self.disks.refund(node, op);
+            bytes += self.disks.charge(node, op);
+        }
         let Some((free, _)) = self.disks.small.get_mut(&node) else { return Ok(()) };
-        let Some(left) = free.checked_sub(bytes) else {
+        let Some(left) = (*free + returned).checked_sub(bytes) else {
             let message =
                 format!("a write has filled the disk of {node}, which had its reserve free");
             return self.judge(Err(Violation::new("disks", "Y19", message)));

@@ -107,6 +107,7 @@ impl World {
                 self.compare_contents(node, self.contents_every)
             }
             Effect::Persist(Persist { batch, ops }) => {
+                self.take_space(node, &ops)?;
                 let stamped = self.watch.stamps.stored(node, &ops); // `ops` may have snapshot rows
                 self.judge(stamped)?;
                 let sync_ns = self.sync_ns(node)
@@ -261,7 +262,7 @@ impl World {
                 (answer.id, Err(unavailable(&error)))
             }
         };
-        if matches!(answer, Err(Error::FailedPrecondition(_))) && self.disks.is_any_small() {
+        if matches!(answer, Err(Error::DiskFull(_))) {
             self.refusals_for_space += 1;
         }
         if let (Some(lease_end), Ok(_)) = (lease_end, &answer) {

@@ -30,6 +30,9 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
         spanserver::plants::RECEIVER_UNNAMED => episodes::swapped_addresses(seed),
         txn::plants::ABANDONED_COMMIT_WAITS => episodes::caller_leaves(seed),
         paxos::plants::WITNESS_TRUNCATES => episodes::witness_behind_a_lag(seed),
+        paxos::plants::ENTRIES_IGNORE_ROOM | paxos::plants::SNAPSHOT_IGNORES_ROOM => {
+            episodes::one_small_disk(seed).inspect_err(|found| assert_eq!(found.checker, "disks"))
+        }
         other => panic!("nothing exposes {}", other.name()),
     }
 }
@@ -50,6 +53,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
         assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::witness_behind_a_lag(seed), Ok(()), "seed {seed}");
+        assert_eq!(episodes::one_small_disk(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::caller_leaves(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::swapped_addresses(seed), Ok(()), "seed {seed}");
     }

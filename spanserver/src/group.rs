@@ -214,6 +214,7 @@ impl Group {
     /// Holds portions back while the disk or the log needs a pause (Z2, Z22, P17), and limits locks (Z23).
     pub(crate) fn set_limits(&mut self, disks: &Disks, are_locks_scarce: bool) {
         self.manager.set_locks_scarce(are_locks_scarce);
+        self.replica.set_shortages(disks.shortages(self.node));
         let is_full = !self.manager.staged().is_empty() && self.is_log_full();
         self.manager.set_congested(disks.is_busy || is_full, self.starved(disks));
     }
@@ -304,7 +305,7 @@ impl Group {
             return out.reply.push(Answer { id, result: Ok(reply), lease_end: None });
         }
         let allowed =
-            self.levels.check(operation).and_then(|()| self.check_space(operation, disks));
+            self.levels.check(operation).and_then(|()| self.check_space(now, operation, disks));
         self.begin(now, Work::Call(id, call, allowed), out, mine);
     }
 

@@ -31,6 +31,7 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/4/words/servers.txt"),
         include_str!("../../tests/levels/7/words.txt"),
         include_str!("../../tests/levels/8/words.txt"),
+        include_str!("../../tests/levels/9/words.txt"),
     ]);
     // Types that processes exchange.
     words.check::<Result<Reply, Error>>("Answer");

@@ -67,6 +67,9 @@ pub struct Vitals {
     pub is_full: bool,
     /// Whether it has no room for the rows of its portions (Z22).
     pub is_starved: bool,
+    /// Whether it has no room for entries (M2).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_exhausted: bool,
 }
 
 /// A call between two nodes, and also its answer.
@@ -115,6 +118,7 @@ struct Peer {
     says_closed: bool,
     is_full: bool,
     is_starved: bool,
+    is_exhausted: bool,
     is_rolled_back: bool,
 }
 
@@ -261,6 +265,7 @@ impl Peers {
             self.writes.push(meta::seen_op(from, seen));
         }
         (peer.is_full, peer.is_starved) = (probe.vitals.is_full, probe.vitals.is_starved);
+        peer.is_exhausted = probe.vitals.is_exhausted;
         Some(peer)
     }
 
@@ -340,6 +345,7 @@ impl Peers {
                     Shortage {
                         answers: peer.is_answering != Some(false),
                         is_starved: peer.is_starved,
+                        is_exhausted: peer.is_exhausted,
                     },
                 )
             })

@@ -5,7 +5,7 @@ pub use engine::sorter::{Sorted, Sorter};
 use engine::sorter::{Disk, DiskError, Result, Scratch};
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -15,14 +15,29 @@ pub struct TemporaryFiles {
     /// The most bytes in all files that share `used`.
     pub(crate) limit: usize,
     pub(crate) used: Arc<AtomicUsize>,
+    pub(crate) reserve: Option<Reserve>,
     /// A simulation keeps its files in memory.
     pub(crate) is_simulated: bool,
+}
+
+/// The space that a server keeps free on the disk of its folder (Y19).
+#[derive(Clone, Copy, Debug)]
+pub struct Reserve {
+    /// The id of that file system.
+    pub device: u64,
+    /// The free bytes.
+    pub bytes: u64,
 }
 
 impl TemporaryFiles {
     /// Files that only the disk limits.
     pub fn unlimited() -> TemporaryFiles {
-        TemporaryFiles { limit: usize::MAX, used: Arc::default(), is_simulated: false }
+        TemporaryFiles {
+            limit: usize::MAX,
+            used: Arc::default(),
+            reserve: None,
+            is_simulated: false,
+        }
     }
 }
 
@@ -31,21 +46,35 @@ impl Disk for TemporaryFiles {
         let file: Box<dyn Scratch> = if self.is_simulated {
             Box::new(Vec::<u8>::new())
         } else {
-            Box::new(Unnamed(tempfile::tempfile().map_err(failed)?))
+            let file = tempfile::tempfile().map_err(failed)?;
+            let device = file.metadata().map_err(failed)?.dev();
+            let reserve = self.reserve.filter(|reserve| reserve.device == device);
+            Box::new(Unnamed { file, kept_free: reserve.map(|reserve| reserve.bytes) })
         };
         Ok(Box::new(Counted { file, bytes: 0, limit: self.limit, used: self.used.clone() }))
     }
 }
 
-struct Unnamed(File);
+struct Unnamed {
+    file: File,
+    kept_free: Option<u64>,
+}
 
 impl Scratch for Unnamed {
     fn append(&mut self, bytes: &[u8]) -> Result<()> {
-        self.0.write_all(bytes).map_err(failed)
+        if let Some(kept_free) = self.kept_free {
+            let disk = rustix::fs::fstatvfs(&self.file).map_err(|error| failed(error.into()))?;
+            let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+            if free < kept_free.saturating_add(bytes.len() as u64) {
+                let reason = "the server keeps the rest of that disk as its reserve";
+                return Err(failed(io::Error::new(io::ErrorKind::StorageFull, reason)));
+            }
+        }
+        self.file.write_all(bytes).map_err(failed)
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<()> {
-        self.0.read_exact_at(buffer, offset).map_err(failed)
+        self.file.read_exact_at(buffer, offset).map_err(failed)
     }
 }
 
@@ -54,6 +83,7 @@ fn failed(error: io::Error) -> DiskError {
     DiskError {
         message: format!("cannot use a temporary file in {}: {error}", folder.display()),
         hint: "free some space there, or set TMPDIR to another folder",
+        is_full: matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded),
     }
 }
 
@@ -77,6 +107,7 @@ impl Scratch for Counted {
         Err(DiskError {
             message,
             hint: "sort, join, group or change fewer rows, or raise --query-disk-mib",
+            is_full: false,
         })
     }
 

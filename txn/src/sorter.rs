@@ -21,6 +21,8 @@ pub struct DiskError {
     pub message: String,
     /// What the user can do.
     pub hint: &'static str,
+    /// Whether the disk lacks room.
+    pub is_full: bool,
 }
 
 impl std::fmt::Display for DiskError {
@@ -33,7 +35,9 @@ impl std::error::Error for DiskError {}
 
 impl From<DiskError> for proto::Error {
     fn from(error: DiskError) -> proto::Error {
-        proto::Error::InvalidArgument(error.to_string())
+        let kind =
+            if error.is_full { proto::Error::DiskFull } else { proto::Error::InvalidArgument };
+        kind(error.to_string())
     }
 }
 
@@ -157,6 +161,7 @@ impl Sorter {
         for [start, middle, end] in records.drain(..) {
             for length in [middle - start, end - middle] {
                 let too_large = |_| DiskError {
+                    is_full: false,
                     message: "a row to sort exceeds 4 GiB".into(),
                     hint: "sort fewer columns",
                 };
@@ -249,5 +254,9 @@ impl Reader {
 
 /// The error for bytes that differ from the written ones.
 pub fn damaged() -> DiskError {
-    DiskError { message: "a temporary file is damaged".into(), hint: "check the disk of TMPDIR" }
+    DiskError {
+        message: "a temporary file is damaged".into(),
+        hint: "check the disk of TMPDIR",
+        is_full: false,
+    }
 }

@@ -212,7 +212,10 @@ pub(crate) fn is_temporary(error: &BackupError) -> bool {
     let BackupError::Universe(error) = error else { return false };
     !matches!(
         error,
-        Error::SnapshotTooOld { .. } | Error::FailedPrecondition(_) | Error::InvalidArgument(_)
+        Error::SnapshotTooOld { .. }
+            | Error::FailedPrecondition(_)
+            | Error::DiskFull(_)
+            | Error::InvalidArgument(_)
     )
 }
 

@@ -1,6 +1,7 @@
 //! What is wrong with a node that still runs. The status, the console and the metrics show this
 //! one list.
 
+use crate::metrics::{self, Page};
 use crate::server::Inner;
 use rpc::Security;
 use serde::{Deserialize, Serialize};
@@ -180,8 +181,14 @@ impl Inner {
         if self.probes.is_full.load(Ordering::Relaxed) {
             let mib = self.reserve.bytes >> 20;
             let message = format!("the free space of {me} is below its reserve of {mib} MiB");
-            let hint = "most replicas of a group need room for new data: enlarge the disk, or drop \
-                        data and run `meridian admin compact`";
+            let hint = "rows that wait in memory count as used. This node takes no snapshots, and most \
+                        replicas of a group need room for new data: enlarge the disk, or drop data and run `meridian admin compact`";
+            all.push(Condition::warning("disk_reserve", message, hint));
+        }
+        if self.node.space().is_exhausted {
+            let message = format!("the disk of {me} is nearly full, so its replicas fall behind");
+            let hint = "they still vote, and catch up when half of the reserve is free: enlarge the \
+                        disk, or run `meridian admin replace-node`";
             all.push(Condition::warning("disk_reserve", message, hint));
         }
         if self.node.space().is_starved && self.node.space().owed > 0 {
@@ -219,38 +226,31 @@ impl Inner {
 
     /// The conditions and their figures, in the format of Prometheus.
     pub fn condition_metrics(&self) -> String {
-        let family =
-            |name, help| format!("# HELP meridian_{name} {help}\n# TYPE meridian_{name} gauge\n");
-        let all = self.conditions();
-        let mut page =
-            family("condition", "1 while `meridian admin status` reports this condition.");
+        let (all, mut page) = (self.conditions(), Page(metrics::row_cache(&self.node)));
+        let help = "1 while `meridian admin status` reports this condition.";
+        page.family("condition", "gauge", help);
         for kind in KINDS {
             let is_present = u8::from(all.iter().any(|condition| condition.kind == kind));
-            page += &format!("meridian_condition{{kind=\"{kind}\"}} {is_present}\n");
+            page.series("condition", &[("kind", &kind)], is_present);
         }
         let left = |end: SystemTime| end.duration_since(SystemTime::now()).unwrap_or_default();
-        for (name, help, time) in [
-            (
+        if let Some(left) = self.certificate().0.map(left) {
+            page.gauge(
                 "certificate_left_seconds",
                 "Until the certificate expires.",
-                self.certificate().0.map(left),
-            ),
-            (
-                "verified_age_seconds",
-                "Since all files were last verified.",
-                self.node.verification().1,
-            ),
-        ] {
-            if let Some(time) = time {
-                page += &format!("{}meridian_{name} {}\n", family(name, help), time.as_secs());
-            }
-        }
-        page += &crate::metrics::row_cache(&self.node);
-        for (name, help, value) in self.root.time.iter().flat_map(|time| time.gauges()) {
-            page.extend(
-                value.map(|value| format!("{}meridian_{name} {value}\n", family(name, help))),
+                left.as_secs(),
             );
         }
-        page
+        if let Some(age) = self.node.verification().1 {
+            page.gauge(
+                "verified_age_seconds",
+                "Since all files were last verified.",
+                age.as_secs(),
+            );
+        }
+        for (name, help, value) in self.root.time.iter().flat_map(|time| time.gauges()) {
+            value.into_iter().for_each(|value| page.gauge(name, help, value));
+        }
+        page.0
     }
 }

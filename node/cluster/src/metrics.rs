@@ -9,9 +9,11 @@
 //! quantity, the page reports the sum or the worst value across all groups. `meridian admin groups`
 //! lists every group.
 
+mod page;
+
+pub use page::Page;
+
 use crate::http::Health;
-use metrics::{Label, counter, describe_counter, describe_gauge, gauge, with_local_recorder};
-use metrics_exporter_prometheus::PrometheusBuilder;
 use proto::control::{NodeReport, PeerReport};
 use proto::request::GroupStatus;
 use spanserver::runtime::Node;
@@ -27,118 +29,106 @@ pub fn render(
     health: &Health,
     now: Option<Interval>,
 ) -> String {
-    // Use a new recorder for each page, so that series for removed peers disappear.
-    let recorder = PrometheusBuilder::new().build_recorder();
-    with_local_recorder(&recorder, || {
-        process(report, health);
-        clock(report);
-        replicas(report, groups);
-        if let Some(now) = now {
-            ages(groups, now);
-        }
-        for (peer, link) in &report.peers {
-            links(vec![Label::new("peer", peer.to_string())], link);
-        }
-    });
-    recorder.handle().render()
+    let mut page = Page::default();
+    process(&mut page, report, health);
+    clock(&mut page, report);
+    replicas(&mut page, report, groups);
+    if let Some(now) = now {
+        ages(&mut page, groups, now);
+    }
+    links(&mut page, report);
+    page.0
 }
 
 /// Returns the metrics of a node's cache of rows.
 pub(crate) fn row_cache(node: &Node) -> String {
     let cache = node.engine().map(|engine| engine.cache_stats()).unwrap_or_default();
-    let metrics = [
-        ("bytes", "gauge", "The memory of the cache of rows.", cache.bytes as u64),
-        ("hits_total", "counter", "Reads that the cache of rows has answered alone.", cache.hits),
-        ("misses_total", "counter", "Reads that have needed RocksDB.", cache.misses),
-    ];
-    let text = |(name, kind, help, value): (&str, &str, &str, u64)| {
-        let name = format!("meridian_row_cache_{name}");
-        format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
-    };
-    metrics.map(text).concat()
+    let mut page = Page::default();
+    page.gauge("row_cache_bytes", "The memory of the cache of rows.", cache.bytes);
+    let help = "Reads that the cache of rows has answered alone.";
+    page.counter("row_cache_hits_total", help, cache.hits);
+    page.counter("row_cache_misses_total", "Reads that have needed RocksDB.", cache.misses);
+    page.0
 }
 
 /// Returns the metric that counts replicas whose rows differ from those of the majority.
 pub(crate) fn differing(found: u64) -> String {
-    let name = "meridian_replicas_differing_total";
+    let mut page = Page::default();
     let help = "Replicas that this node found to hold other rows than the majority.";
-    format!("# HELP {name} {help}\n# TYPE {name} counter\n{name} {found}\n")
+    page.counter("replicas_differing_total", help, found);
+    page.0
 }
 
 /// Returns the metrics for the number of open connections and the connection limit.
 pub fn connections(open: usize, max: usize) -> String {
-    let recorder = PrometheusBuilder::new().build_recorder();
-    with_local_recorder(&recorder, || {
-        let help = "Open connections of clients and other nodes.";
-        number("meridian_connections", help, open as f64);
-        let help = "Connections that the limit of open files allows; more are refused.";
-        number("meridian_connections_max", help, max as f64);
-    });
-    recorder.handle().render()
+    let mut page = Page::default();
+    page.gauge("connections", "Open connections of clients and other nodes.", open);
+    let help = "Connections that the limit of open files allows; more are refused.";
+    page.gauge("connections_max", help, max);
+    page.0
 }
 
-fn process(report: &NodeReport, health: &Health) {
-    let labels = vec![
-        Label::new("version", report.program.clone()),
-        Label::new("node", report.node.to_string()),
-        Label::new("zone", report.zone.clone()),
-    ];
-    describe_gauge!("meridian_build_info", "Always 1; version, node and zone are its labels.");
-    gauge!("meridian_build_info", labels).set(1.0);
-    number("meridian_ready", "1 while the node can take requests.", flag(health.ready));
-    number("meridian_uptime_seconds", "Since the process started.", report.up_ms as f64 / 1e3);
-    known("meridian_memory_bytes", "Resident memory of the process.", report.memory_bytes);
-    let help = "Size of the storage on disk.";
-    number("meridian_storage_bytes", help, report.disk_bytes as f64);
-    let help = "Free space on the disk of the storage.";
-    known("meridian_storage_free_bytes", help, report.disk_free_bytes);
+fn process(page: &mut Page, report: &NodeReport, health: &Health) {
+    let NodeReport { program, node, zone, .. } = report;
+    page.family("build_info", "gauge", "Always 1; version, node and zone are its labels.");
+    page.series("build_info", &[("version", program), ("node", node), ("zone", zone)], 1);
+    page.gauge("ready", "1 while the node can take requests.", u8::from(health.ready));
+    page.gauge("uptime_seconds", "Since the process started.", report.up_ms as f64 / 1e3);
+    page.gauge("storage_bytes", "Size of the storage on disk.", report.disk_bytes);
+    // The report has 0 for these if they are unknown.
+    if report.memory_bytes != 0 {
+        page.gauge("memory_bytes", "Resident memory of the process.", report.memory_bytes);
+    }
+    if report.disk_free_bytes != 0 {
+        let help = "Free space on the disk of the storage.";
+        page.gauge("storage_free_bytes", help, report.disk_free_bytes);
+    }
     let help = "Syncs of the log; one sync covers the entries of all groups.";
-    count("meridian_log_syncs_total", help, vec![], report.syncs);
-    let help = "Client requests in progress.";
-    number("meridian_requests_in_flight", help, report.in_flight as f64);
+    page.counter("log_syncs_total", help, report.syncs);
+    page.gauge("requests_in_flight", "Client requests in progress.", report.in_flight);
 }
 
-fn clock(report: &NodeReport) {
+fn clock(page: &mut Page, report: &NodeReport) {
     let help = "1 while the clock has an error bound; the node leads and serves only with one.";
-    number("meridian_clock_has_bound", help, flag(report.epsilon_us.is_some()));
+    page.gauge("clock_has_bound", help, u8::from(report.epsilon_us.is_some()));
     if let Some(epsilon_us) = report.epsilon_us {
         let help = "Half the width of the clock's interval; a commit waits for about twice this.";
-        number("meridian_clock_epsilon_seconds", help, epsilon_us as f64 / 1e6);
+        page.gauge("clock_epsilon_seconds", help, epsilon_us as f64 / 1e6);
     }
 }
 
-fn replicas(report: &NodeReport, groups: &[GroupStatus]) {
-    let total = |of: fn(&GroupStatus) -> u64| groups.iter().map(of).sum::<u64>() as f64;
-    number("meridian_replicas", "Replicas on this node.", f64::from(report.replicas));
+fn replicas(page: &mut Page, report: &NodeReport, groups: &[GroupStatus]) {
+    let total = |of: fn(&GroupStatus) -> u64| groups.iter().map(of).sum::<u64>();
+    page.gauge("replicas", "Replicas on this node.", report.replicas);
     let help = "Groups that this node leads under a valid lease.";
-    number("meridian_groups_led", help, f64::from(report.leads));
+    page.gauge("groups_led", help, report.leads);
     let help = "Voting replicas on this node that know no leader.";
-    number("meridian_groups_without_leader", help, total(|group| u64::from(is_lost(group))));
+    page.gauge("groups_without_leader", help, total(|group| u64::from(is_lost(group))));
     let help = "Groups led by this node with a change of members in progress.";
-    number("meridian_groups_changing", help, total(|group| u64::from(group.changing.is_some())));
+    page.gauge("groups_changing", help, total(|group| u64::from(group.changing.is_some())));
     let help = "Replicas on this node that are recovering a damaged part of their log.";
-    number("meridian_replicas_repairing", help, total(|group| u64::from(group.repairing)));
+    page.gauge("replicas_repairing", help, total(|group| u64::from(group.repairing)));
     let help = "Replicas here that have stopped at a command which this program cannot read.";
-    number("meridian_replicas_stopped", help, total(|group| u64::from(group.stopped.is_some())));
+    page.gauge("replicas_stopped", help, total(|group| u64::from(group.stopped.is_some())));
     let help = "Replicas here of groups in which nothing happens.";
-    number("meridian_replicas_asleep", help, total(|group| u64::from(group.asleep)));
+    page.gauge("replicas_asleep", help, total(|group| u64::from(group.asleep)));
     let help = "Prepared transactions on this node that wait for their outcome.";
-    number("meridian_transactions_prepared", help, total(|group| group.prepared));
+    page.gauge("transactions_prepared", help, total(|group| group.prepared));
     let help = "Transactions that hold locks on this node.";
-    number("meridian_lock_holders", help, total(|group| group.lock_holders));
+    page.gauge("lock_holders", help, total(|group| group.lock_holders));
     let behind = groups.iter().map(|group| group.chosen.0.saturating_sub(group.applied.0)).max();
     let help = "Log entries that are chosen but not applied, at the replica with the most.";
-    number("meridian_applied_lag_entries_max", help, behind.unwrap_or(0) as f64);
+    page.gauge("applied_lag_entries_max", help, behind.unwrap_or(0));
 }
 
 /// Reports the metrics that compare timestamps with the clock.
-fn ages(groups: &[GroupStatus], now: Interval) {
+fn ages(page: &mut Page, groups: &[GroupStatus], now: Interval) {
     let awake = groups.iter().filter(|group| !group.asleep && !group.removed);
     let written = awake.filter(|group| group.safe_time != Timestamp::default());
     let oldest = written.map(|group| now.latest().since(group.safe_time)).max();
     let help = "Age of the newest applied write, in the oldest of the groups that are not idle; it \
                 also grows in a healthy group without writes.";
-    number("meridian_safe_time_age_seconds_max", help, oldest.unwrap_or_default().as_secs_f64());
+    page.gauge("safe_time_age_seconds_max", help, oldest.unwrap_or_default().as_secs_f64());
     // A lease counts as expired as soon as its end may have passed (L2). Sleeping groups are left
     // out, because heartbeats between the servers renew their leases.
     let held = groups.iter().filter(|group| !group.asleep);
@@ -146,48 +136,33 @@ fn ages(groups: &[GroupStatus], now: Interval) {
     if let Some(least) = ends.map(|end| end.since(now.latest())).min() {
         let help = "Remaining time of the lease that ends first, among groups led by this node that \
                     are not idle.";
-        number("meridian_lease_left_seconds_min", help, least.as_secs_f64());
+        page.gauge("lease_left_seconds_min", help, least.as_secs_f64());
     }
 }
 
-fn links(peer: Vec<Label>, link: &PeerReport) {
-    describe_gauge!("meridian_peer_connected", "1 while the link to the other node is up.");
-    gauge!("meridian_peer_connected", peer.clone()).set(flag(link.connected));
+fn links(page: &mut Page, report: &NodeReport) {
+    let mut add = |name, kind, help, of: fn(&PeerReport) -> u64| {
+        page.family(name, kind, help);
+        for (peer, link) in &report.peers {
+            page.series(name, &[("peer", peer)], of(link));
+        }
+    };
+    let help = "1 while the link to the other node is up.";
+    add("peer_connected", "gauge", help, |link| link.connected.into());
     let help = "Messages of all groups sent to the other node.";
-    count("meridian_peer_messages_sent_total", help, peer.clone(), link.sent);
+    add("peer_messages_sent_total", "counter", help, |link| link.sent);
     let help = "Messages of all groups received from the other node.";
-    count("meridian_peer_messages_received_total", help, peer.clone(), link.received);
+    add("peer_messages_received_total", "counter", help, |link| link.received);
     let help =
         "Messages dropped because the link was down or the queue full; the protocol repeats them.";
-    count("meridian_peer_messages_dropped_total", help, peer.clone(), link.dropped);
+    add("peer_messages_dropped_total", "counter", help, |link| link.dropped);
     let help = "How often the link to the other node was established.";
-    count("meridian_peer_links_total", help, peer, link.connects);
+    add("peer_links_total", "counter", help, |link| link.connects);
 }
 
 /// Whether a replica is a voter that knows of no leader.
 fn is_lost(group: &GroupStatus) -> bool {
     group.leader.is_none() && !group.removed && group.members.voters.contains(&group.node)
-}
-
-fn flag(is: bool) -> f64 {
-    if is { 1.0 } else { 0.0 }
-}
-
-fn number(name: &'static str, help: &'static str, value: f64) {
-    describe_gauge!(name, help);
-    gauge!(name).set(value);
-}
-
-/// Reports `value`, unless it is 0, which means unknown.
-fn known(name: &'static str, help: &'static str, value: u64) {
-    if value != 0 {
-        number(name, help, value as f64);
-    }
-}
-
-fn count(name: &'static str, help: &'static str, labels: Vec<Label>, value: u64) {
-    describe_counter!(name, help);
-    counter!(name, labels).absolute(value);
 }
 
 #[cfg(test)]
@@ -278,6 +253,13 @@ mod tests {
         has(&page, "meridian_peer_connected{peer=\"n1\"} 1");
         has(&page, "meridian_peer_connected{peer=\"n3\"} 0");
         has(&page, "meridian_peer_messages_received_total{peer=\"n1\"} 8");
+    }
+
+    #[test]
+    fn a_label_stays_text() {
+        let report = NodeReport { zone: "a\"\\\n".into(), ..report() };
+        let page = render(&report, &[], &Health::default(), None);
+        has(&page, r#"meridian_build_info{version="0.1.0",node="n2",zone="a\"\\\n"} 1"#);
     }
 
     #[test]

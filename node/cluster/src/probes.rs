@@ -119,6 +119,7 @@ impl Inner {
                 .map_or(*keeps_clock, |of| !of.with_check(&Default::default()).evict),
             is_full: is_full.load(Ordering::Relaxed),
             is_starved: self.node.space().is_starved,
+            is_exhausted: self.node.space().is_exhausted,
         }
     }
 
@@ -178,10 +179,7 @@ impl Inner {
         let (writes, witness) = {
             let mut peers = self.probes.peers.lock();
             self.clock.clock.set_doubt(peers.doubt());
-            let (mut full, own) = (
-                peers.full(),
-                Shortage { answers: true, is_starved: self.node.space().is_starved },
-            );
+            let (mut full, own) = (peers.full(), Shortage::of(self.node.space()));
             full.extend(
                 self.probes.is_full.load(Ordering::Relaxed).then_some((self.node.id(), own)),
             );

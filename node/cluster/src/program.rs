@@ -81,6 +81,11 @@ impl Handle {
         &self.0.node
     }
 
+    /// The file system of the node's folder, and the bytes that the node keeps free there (Y19).
+    pub fn disk_reserve(&self) -> (u64, u64) {
+        (self.0.reserve.device, self.0.reserve.bytes)
+    }
+
     /// The guard, which all listeners share.
     pub fn guard(&self) -> &Arc<Guard> {
         &self.0.guard

@@ -4,7 +4,7 @@ use crate::server::Inner;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,6 +21,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub(crate) struct Reserve {
     folder: PathBuf,
+    /// The id of the folder's file system.
+    pub device: u64,
     pub bytes: u64,
 }
 
@@ -30,6 +32,7 @@ impl Reserve {
         let size = statvfs(folder).map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize));
         Reserve {
             folder: folder.to_owned(),
+            device: fs::metadata(folder).map_or(0, |folder| folder.dev()),
             bytes: bytes.unwrap_or(RESERVE_BYTES_MAX.min(size / 4)),
         }
     }
@@ -72,7 +75,13 @@ pub(crate) async fn watch_disk(inner: Arc<Inner>) {
         };
         let Ok((before, now)) = tokio::task::spawn_blocking(look).await else { return };
         let was_full = inner.probes.is_full.swap(now.is_full, Ordering::Relaxed);
-        if (was_full, before.is_starved) != (now.is_full, now.is_starved) {
+        if now.is_exhausted != before.is_exhausted {
+            let state = if now.is_exhausted { "has no room for" } else { "has room again for" };
+            tracing::warn!("the disk {state} the entries of other servers");
+        }
+        if (was_full, before.is_starved, before.is_exhausted)
+            != (now.is_full, now.is_starved, now.is_exhausted)
+        {
             inner.probes.probe_all_now(); // a load fills some megabytes between two probes
             inner.conclude().await;
         }

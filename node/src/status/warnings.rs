@@ -305,7 +305,7 @@ fn disks(cluster: &ClusterState, all: &mut Vec<Warning>) {
                 all,
                 Severity::Warning,
                 message,
-                "free some space: a server ends when its disk is full",
+                "free some space: below its reserve, a server refuses new data",
             );
         }
     }

@@ -441,6 +441,8 @@ impl ReplyEncoder {
                 SealError::TooLarge(length) => format!(
                     "the answer has {length} bytes, one may have {MESSAGE_BYTES_MAX}: ask for less"
                 ),
+                // Level 8 has the same refusal under another name.
+                SealError::TooNew(_) if let Err(Error::DiskFull(reason)) = answer => reason.clone(),
                 SealError::TooNew(why) => format!("the answer cannot be sent: {why}"),
             };
             let refusal = Err::<T, Error>(Error::FailedPrecondition(reason));

@@ -1,6 +1,7 @@
 //! Ailments whose remedy is a change of behaviour, each as a short story on three nodes.
 
 use super::violation;
+use crate::disks::RESERVE_BYTES;
 use crate::history::Violation;
 use crate::node::Action;
 use crate::options::Options;
@@ -13,6 +14,7 @@ use parking_lot::Mutex;
 use proto::operation::Operation;
 use proto::request::Members;
 use proto::{Error, GroupId, KeyRange, NodeId};
+use spanserver::Server;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,7 +90,7 @@ pub fn full_disks(seed: u64) -> Result<(), Violation> {
         for stores in [&[true][..], &[false, true], &[true, false], &[false, false]] {
             let ended = write(&mut stage, stores)?;
             let is_right = if full >= 2 && stores.contains(&true) {
-                matches!(ended, Some(Err(Error::FailedPrecondition(_))))
+                matches!(ended, Some(Err(Error::DiskFull(_))))
             } else {
                 ended == Some(Ok(()))
             };
@@ -99,6 +101,56 @@ pub fn full_disks(seed: u64) -> Result<(), Violation> {
         }
     }
     Ok(())
+}
+
+/// M2: one disk of three is small. Writes go on without it, and it catches up when it has room. The
+/// checker `disks` sees to it that neither entries nor a snapshot fill it.
+///
+/// # Errors
+/// The first violation.
+pub fn one_small_disk(seed: u64) -> Result<(), Violation> {
+    const ROW_BYTES: usize = RESERVE_BYTES as usize / 16;
+    let [small, healthy] = [0, 1].map(|turn| NodeId(1 + ((seed + turn) % 3) as u32));
+    let mut options = Options { epsilon_us: 100, groups: 1, ..Options::quiet() };
+    options.limits.log_bytes = 4 * ROW_BYTES;
+    let mut stage = Stage::around(seed, World::new(seed, options), &[NodeId(1)])?;
+    let fail = |message: String| Err(violation("M2", message));
+    stage.world.faults.injecting = true;
+    stage.world.leave_free(&[small], 2 * RESERVE_BYTES, u64::MAX);
+    for number in 0..48 {
+        // A change of the leader can abort an attempt.
+        let first = put(&mut stage, number, ROW_BYTES)?;
+        let is_aborted = matches!(first, Some(Err(Error::Aborted { .. })));
+        match if is_aborted { put(&mut stage, number, ROW_BYTES)? } else { first } {
+            Some(Ok(())) => stage.world.run_for(SECOND_US / 10)?,
+            other => return fail(format!("beside one small disk, a write ends with {other:?}")),
+        }
+    }
+    stage.world.kill(healthy);
+    stage.world.run_for(10 * SECOND_US)?;
+    // A new leader cannot open its ballot, so only one that was there can name the cause.
+    let has_led = stage
+        .world
+        .nodes
+        .values()
+        .flat_map(|node| &node.server)
+        .flat_map(Server::groups)
+        .any(|(id, group)| id == GroupId(1) && group.replica().opened());
+    match put(&mut stage, 0, 1)? {
+        // The commit is refused at once, and so is the question about its outcome.
+        Some(Err(Error::OutcomeUnknown { .. })) => {}
+        Some(Err(_)) | None if !has_led => {}
+        other => {
+            return fail(format!("without a quorum that has room, a write ends with {other:?}"));
+        }
+    }
+    stage.world.revive(healthy)?;
+    // Now it has room for entries, but needs a snapshot.
+    stage.world.leave_free(&[small], RESERVE_BYTES - 1, u64::MAX);
+    stage.world.run_for(10 * SECOND_US)?;
+    stage.world.faults.injecting = false;
+    stage.world.run_for(10 * SECOND_US)?;
+    stage.world.check_level()
 }
 
 /// Y2: the servers start once on each other's ports, and then on their own. None is expelled.
@@ -216,13 +268,20 @@ pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
 
 /// Returns whether a row of 1 KiB was acknowledged.
 fn add_row(stage: &mut Stage, number: usize) -> Result<bool, Violation> {
-    let added = act(stage, |client| {
+    Ok(put(stage, number, 1 << 10)? == Some(Ok(())))
+}
+
+fn put(
+    stage: &mut Stage,
+    number: usize,
+    bytes: usize,
+) -> Result<Option<Result<(), Error>>, Violation> {
+    act(stage, |client| {
         async move {
             let txn = client.begin()?;
-            txn.put(format!("row-{number}").into(), vec![0; 1 << 10].into());
-            txn.commit().await
+            txn.put(format!("row-{number}").into(), vec![0; bytes].into());
+            txn.commit().await.map(drop)
         }
         .boxed()
-    })?;
-    Ok(matches!(added, Some(Ok(_))))
+    })
 }

@@ -91,6 +91,7 @@ impl World {
             keeps_clock: self.patient(node).keeps_clock,
             is_full: self.patient(node).is_full,
             is_starved: false,
+            is_exhausted: false,
         }
     }
 
@@ -182,12 +183,10 @@ impl World {
         }
         let is_evicted = matches!(doubt, Some((Status::Broken, _)));
         self.node(node).clock.set_doubt(doubt);
-        full.extend(
-            is_full.then_some((
-                node,
-                spanserver::disks::Shortage { answers: true, is_starved: false },
-            )),
-        );
+        full.extend(is_full.then_some((
+            node,
+            spanserver::disks::Shortage { answers: true, is_starved: false, is_exhausted: false },
+        )));
         self.node(node).server.iter_mut().for_each(|server| server.disks.full = full.clone());
         if is_closed && !is_evicted { self.step_aside(node) } else { Ok(()) }
     }

@@ -28,6 +28,8 @@ const TOO_LARGE: &str = "transaction of this size";
 const IN_BATCHES: &str =
     "write or delete the rows in batches of a few thousand, drop a table, or enlarge the disks";
 const DROP_STREAM: &str = "drop the change stream or a table, and run `meridian admin compact`";
+const DROP_TABLE: &str = "enlarge the disks, or drop a table";
+const START_SERVERS: &str = "start the servers that are down, or enlarge the disks";
 const MAKE_ROOM: &str = "drop a table, or delete rows in batches, and run `meridian admin compact`";
 
 impl Group {
@@ -97,10 +99,11 @@ impl Group {
             && !configuration.is_witness(node)
     }
 
-    /// Y19, Z22: refuses what the disks have no room for. P17: lets changes of rows wait while the log
+    /// Y19, Z22, M2: refuses what the disks have no room for. P17: lets changes of rows wait while the log
     /// is full.
     pub(super) fn check_space(
         &self,
+        now: Interval,
         operation: &Operation,
         disks: &mut Disks,
     ) -> Result<(), Error> {
@@ -129,6 +132,21 @@ impl Group {
                 (TOO_LARGE, IN_BATCHES)
             }
             _ if !has_room && adds_data(operation) => ("new data", MAKE_ROOM),
+            // The client asks for the outcome of a refused commit, and that answer needs an entry too.
+            _ if self.replica.is_blocked(now)
+                && (changes_rows(operation) || matches!(operation, Operation::Resolve { .. })) =>
+            {
+                ("changes of rows", START_SERVERS)
+            }
+            _ if changes_rows(operation) && self.replica.lacks_room() => {
+                ("changes of rows", DROP_TABLE)
+            }
+            _ if changes_rows(operation) && self.replica.is_spared(self.node)
+                || COPIES * bytes > own.room && self.replica.successor_with_room(now).is_some() =>
+            {
+                let message = format!("{} has no room, and hands {} over", self.node, self.id);
+                return Err(Error::ResourceExhausted(message));
+            }
             _ if !has_room && records() > recorded_max => ("change records", DROP_STREAM),
             _ if COPIES * bytes > own.room => {
                 nodes = vec![self.node];
@@ -143,7 +161,7 @@ impl Group {
             }
         };
         let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
-        Err(Error::FailedPrecondition(format!(
+        Err(Error::DiskFull(format!(
             "the disks of {nodes} are nearly full, so {} accepts no {refused}; {advice}",
             self.id
         )))

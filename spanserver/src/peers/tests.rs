@@ -30,6 +30,7 @@ impl Node {
             keeps_clock: self.keeps_clock,
             is_full: false,
             is_starved: false,
+            is_exhausted: false,
         }
     }
 

@@ -328,7 +328,9 @@ impl Node {
     /// Takes the free bytes of the disk and its reserve, and judges them with what the node owes (Z22).
     pub fn note_space(&self, free: u64, reserve: u64) -> Space {
         let owed = self.shared.stations.iter().map(|of| of.owed_bytes.load(Ordering::Relaxed));
-        let space = Space::of(free, owed.fold(0, u64::saturating_add), reserve);
+        // A flush writes its files before it frees the write-ahead log, and cannot be stopped.
+        let free = free.saturating_sub(self.engine().map_or(0, |engine| engine.unflushed_bytes()));
+        let space = self.space().next(free, owed.fold(0, u64::saturating_add), reserve);
         *self.shared.space.lock() = space;
         self.engine().inspect(|engine| engine.mind_room(space.owed));
         space

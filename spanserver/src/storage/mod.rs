@@ -577,6 +577,11 @@ pub trait Engine: Send + Sync {
     /// Adapts the background work to the free space, less `owed` bytes (Z22). Call it often.
     fn mind_room(&self, _owed: u64) {}
 
+    /// The bytes that the engine may copy from memory to the disk without any further write.
+    fn unflushed_bytes(&self) -> u64 {
+        0
+    }
+
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
     /// left.
     ///

@@ -558,6 +558,13 @@ impl Engine for Rocks {
         is_set("rocksdb.actual-delayed-write-rate") || is_set("rocksdb.is-write-stopped")
     }
 
+    fn unflushed_bytes(&self) -> u64 {
+        let size =
+            |of| self.db.property_int_value_cf(of, "rocksdb.cur-size-all-mem-tables").ok()?;
+        let large = [log_family(&self.db), family(&self.db, META), family(&self.db, VERSIONS)];
+        large.into_iter().filter_map(size).sum()
+    }
+
     fn mind_room(&self, owed: u64) {
         // It fails if the disk is full, or if a compaction has stopped all writes.
         if let Err(error) = self.fit_compactions(room::free_bytes(&self.path).saturating_sub(owed))

@@ -6,7 +6,7 @@
 //! Small queries have a reserve beyond the limit, so that they keep running when a large
 //! query reaches the limit.
 
-use crate::sorter::TemporaryFiles;
+use crate::sorter::{Reserve, TemporaryFiles};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use tables::{Error, ErrorKind, Row, Value};
@@ -34,6 +34,7 @@ pub struct Memory {
     limit: AtomicUsize,
     disk_limit: AtomicUsize,
     disk_used: Arc<AtomicUsize>,
+    disk_reserve: std::sync::OnceLock<Reserve>,
     used: AtomicUsize,
 }
 
@@ -43,6 +44,7 @@ impl Default for Memory {
             limit: AtomicUsize::new(DEFAULT_LIMIT),
             disk_limit: AtomicUsize::new(DEFAULT_DISK_LIMIT),
             disk_used: Arc::default(),
+            disk_reserve: Default::default(),
             used: AtomicUsize::new(0),
         }
     }
@@ -57,6 +59,11 @@ impl Memory {
     /// Sets the limit of all temporary files, in bytes. With 0, nothing spills.
     pub fn set_disk_limit(&self, bytes: usize) {
         self.disk_limit.store(bytes, Relaxed);
+    }
+
+    /// Keeps temporary files out of a server's reserve. Only the first call counts.
+    pub fn keep_disk_reserve(&self, reserve: Reserve) {
+        self.disk_reserve.get_or_init(|| reserve);
     }
 
     /// The bytes in temporary files.
@@ -126,7 +133,9 @@ impl Share {
     /// The files for spilled rows, and the memory of one sort of them.
     pub(crate) fn files(&self, is_simulated: bool) -> Option<(TemporaryFiles, usize)> {
         let (limit, used) = (self.all.disk_limit.load(Relaxed), self.all.disk_used.clone());
-        (limit > 0).then_some((TemporaryFiles { limit, used, is_simulated }, self.run_bytes()))
+        let reserve = self.all.disk_reserve.get().copied();
+        (limit > 0)
+            .then_some((TemporaryFiles { limit, used, reserve, is_simulated }, self.run_bytes()))
     }
 
     /// Lets a transaction exceed one commit, and gives it files for its writes (Z7).

@@ -1,5 +1,6 @@
 //! The errors of transactions, in the words of SQL.
 
+use crate::error::SqlState;
 use crate::error::{Error, ErrorKind};
 use crate::value::timestamp_text;
 
@@ -21,6 +22,9 @@ impl From<proto::Error> for Error {
                 ),
             ),
             E::FailedPrecondition(_) => Error::new(ErrorKind::TransactionState, message),
+            E::DiskFull(_) => {
+                Error::new(ErrorKind::TransactionState, message).with_state(SqlState::DiskFull)
+            }
             E::TimestampInFuture { at, now } => Error::new(
                 ErrorKind::FutureTimestamp,
                 format!(
@@ -43,6 +47,7 @@ impl From<proto::Error> for Error {
 
 impl From<txn::sorter::DiskError> for Error {
     fn from(error: txn::sorter::DiskError) -> Error {
-        Error::new(ErrorKind::Limit, error.message).with_hint(error.hint)
+        let refusal = Error::new(ErrorKind::Limit, error.message).with_hint(error.hint);
+        if error.is_full { refusal.with_state(SqlState::DiskFull) } else { refusal }
     }
 }

@@ -142,7 +142,7 @@ impl SmallDisk {
     /// Fills the file system with one file, and returns its path so that it can be removed later.
     fn fill(&self) -> PathBuf {
         let ballast = self.0.join("ballast");
-        let mut file = File::create(&ballast).expect("a file");
+        let mut file = File::options().append(true).create(true).open(&ballast).expect("a file");
         while file.write_all(&[1; 4 << 10]).is_ok() {}
         ballast
     }
@@ -171,27 +171,58 @@ fn a_disk_is_full() {
     let load = Load::start(&cluster);
     let fault = Fault::begins(name, "no room on a server's tmpfs; room again later");
     let ballast = disk.fill();
-    // RocksDB has preallocated disk space, so write large rows to use it up. Stop as soon as n3 has
-    // exited, because every extra row is more for n3 to store when it catches up.
-    let mut rounds = 0;
-    while cluster.goes_on(3) {
-        let mut write = meridian();
-        write.args(["bench", "write", "--connect", &cluster.addresses()]);
-        write.args(["--writers", "1", "--seconds", "10", "--value-bytes", "50000"]);
-        let mut write = write.stdout(Stdio::null()).spawn().expect("it starts");
-        while cluster.goes_on(3) && write.try_wait().expect("it is there").is_none() {
-            sleep(LOOK_EVERY);
-        }
-        let _ = write.kill(); // the process may have exited
-        write.wait().expect("it is there");
-        rounds += 1;
-        assert!(rounds < 60, "n3 still finds room");
-    }
-    assert_eq!(cluster.ended(3).code(), Some(EXIT_DISK));
+    // Another program has taken the reserve at once, so a write may come before the server looks.
+    cluster.until("n3 has noticed", |cluster| {
+        disk.fill(); // the server deletes its own ballast first
+        let log = cluster.logged(3);
+        if log.contains("has no room for") || log.contains("fatal: ") { Ok(()) } else { Err(log) }
+    });
     sleep(fault_lasts());
+    cluster.kill(3);
     fs::remove_file(ballast).expect("the ballast");
     cluster.run(3);
     judge(&mut cluster, load, &fault);
+}
+
+/// M2.
+#[test]
+fn commits_do_not_fill_one_small_disk() {
+    let mut cluster = Cluster::of(Plan { groups: 1, ..Plan::default() });
+    for node in 1..=3 {
+        cluster.add(node, None);
+    }
+    let Some(disk) = SmallDisk::mount(&cluster.path("small")) else {
+        return skip("only root may mount a tmpfs");
+    };
+    cluster.member(3).data = disk.0.join("n3");
+    cluster.found();
+    insist(&cluster, "CREATE TABLE t (id INT64, v STRING(MAX)) PRIMARY KEY (id)");
+    // Each round writes 6 MB that hardly compress.
+    let add = |cluster: &Cluster, round: u32| {
+        let rows = format!("GENERATE_ARRAY({round}00, {round}99)");
+        let text = "(SELECT STRING_AGG(TO_BASE64(SHA512(CAST(id * 1000 + n AS STRING)))) \
+            FROM UNNEST(GENERATE_ARRAY(1, 700)) AS n)";
+        insist(
+            cluster,
+            &format!("INSERT OR UPDATE t (id, v) SELECT id, {text} FROM UNNEST({rows}) AS id"),
+        );
+    };
+    let mut round = 0;
+    while !cluster.logged(3).contains("has no room for") {
+        round += 1;
+        assert!(round < 100 && cluster.goes_on(3), "{}", cluster.logged(3));
+        add(&cluster, round);
+    }
+    (round + 1..round + 12).for_each(|round| add(&cluster, round));
+    assert!(cluster.goes_on(3), "{}", cluster.logged(3));
+    let status = cluster.command(&["admin", "status"]).stdout;
+    assert!(status.contains("the disk of n3 is nearly full"), "{status}");
+
+    run(Command::new("mount").args(["-o", "remount,size=2g"]).arg(&disk.0)).ok();
+    // Without n2, a commit needs n3, which must have caught up.
+    cluster.kill(2);
+    add(&cluster, round + 12);
+    assert!(cluster.goes_on(3), "{}", cluster.logged(3));
 }
 
 #[test]

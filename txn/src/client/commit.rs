@@ -472,12 +472,14 @@ impl Attempt {
             }
             // This error may be the reply to a retry. The original request may have committed even
             // though its reply was lost, so ask for the outcome.
-            Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
-                match resolve(error.clone()).await {
-                    Err(Error::Aborted { .. }) => Err(error),
-                    settled => settled.map(CommitReply::Committed),
-                }
-            }
+            Err(
+                error @ (Error::InvalidArgument(_)
+                | Error::FailedPrecondition(_)
+                | Error::DiskFull(_)),
+            ) => match resolve(error.clone()).await {
+                Err(Error::Aborted { .. }) => Err(error),
+                settled => settled.map(CommitReply::Committed),
+            },
             Err(error) => resolve(error).await.map(CommitReply::Committed),
         }
     }
@@ -511,7 +513,7 @@ impl Attempt {
             let has_answered = matches!(answer, Ok(_) | Err(Error::Aborted { .. }));
             part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
             match answer {
-                Err(error @ Error::FailedPrecondition(_))
+                Err(error @ (Error::FailedPrecondition(_) | Error::DiskFull(_)))
                     if operation.writes().is_some_and(|writes| !writes.rows.is_empty()) =>
                 {
                     let _ = self.refusal.set(error); // the disks are nearly full (Y19)

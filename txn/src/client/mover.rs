@@ -222,9 +222,11 @@ impl Client {
             match carried {
                 // Another mover has moved part of the range or is moving it now, perhaps to the
                 // same group. Wait, read the new layout, and try again.
-                Err(Error::FailedPrecondition(_) | Error::SnapshotTooOld { .. })
-                    if outrun < FAILURES_MAX =>
-                {
+                Err(
+                    Error::FailedPrecondition(_)
+                    | Error::DiskFull(_)
+                    | Error::SnapshotTooOld { .. },
+                ) if outrun < FAILURES_MAX => {
                     outrun += 1;
                     self.inner.clock.sleep(OUTRUN_PAUSE * (1 << outrun.min(6))).await;
                     self.look_up_layout().await?;

@@ -310,7 +310,7 @@ impl Start {
         .map_err(|error| StartError::Invalid(error.to_string()))?;
         self.folder.save_key(&key)?;
         spanserver::found(&engine, (0..=init.groups).map(GroupId), &[self.me])?;
-        self.folder.identity.level = self.versions.max;
+        self.folder.identity.level = OLDEST; // so that the previous release can join
         // Write the universe into `node.toml` last. Until then the folder belongs to no universe,
         // and a restart repeats all steps.
         self.folder.set_universe(&founding, true)?;

@@ -315,7 +315,7 @@ async fn the_level_rises_when_every_node_reads_it() {
         })
         .await;
     assert!(
-        (1..=3).all(|node| named(node).contains(&format!("\nlevel = {NEWEST}\n"))),
+        (1..=3).all(|node| named(node).contains(&format!("\nlevel = {OLDEST}\n"))),
         "nothing has changed"
     );
 

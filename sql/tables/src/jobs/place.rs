@@ -71,7 +71,11 @@ pub(super) async fn follow_keys(schema: &Schema, old: u32, new: u32) -> Result<(
         match client.move_range(&successor(piece), *group, &|_| {}).await {
             // Transactions or other movers keep the range busy. The placement driver then moves it
             // if it must.
-            Err(proto::Error::Aborted { .. } | proto::Error::FailedPrecondition(_)) => break,
+            Err(
+                proto::Error::Aborted { .. }
+                | proto::Error::FailedPrecondition(_)
+                | proto::Error::DiskFull(_),
+            ) => break,
             Err(error) => return Err(error.into()),
             Ok(_) => {}
         }

@@ -399,6 +399,7 @@ pub(super) fn of_kernel(error: Error) -> proto::Error {
         ErrorKind::Aborted | ErrorKind::OutcomeUnknown => proto::Error::aborted(message),
         ErrorKind::DeadlineExceeded => proto::Error::DeadlineExceeded(message),
         ErrorKind::Unavailable => proto::Error::ResourceExhausted(message),
+        _ if error.state() == crate::error::SqlState::DiskFull => proto::Error::DiskFull(message),
         _ => proto::Error::FailedPrecondition(message),
     }
 }

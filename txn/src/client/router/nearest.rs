@@ -304,5 +304,6 @@ fn is_elsewhere(error: &Error) -> bool {
             | Error::ResourceExhausted(_)
             | Error::DeadlineExceeded(_)
             | Error::FailedPrecondition(_)
+            | Error::DiskFull(_)
     )
 }

@@ -180,7 +180,11 @@ impl crate::sorter::Scratch for Unreadable {
     }
 
     fn read(&self, _: u64, _: &mut [u8]) -> crate::sorter::Result<()> {
-        Err(crate::sorter::DiskError { message: "a bad sector".into(), hint: "replace the disk" })
+        Err(crate::sorter::DiskError {
+            is_full: false,
+            message: "a bad sector".into(),
+            hint: "replace the disk",
+        })
     }
 }
 
