@@ -111,12 +111,10 @@ impl Program for Parts {
         self.recorder.databases().answer_about_sessions(question)
     }
 
-    /// U2 and U6.
+    /// U2.
     fn listener_warnings(&self) -> Vec<(String, String)> {
         if self.guard.is_enforcing() {
-            let message = "without TLS, every program on a server's host is an administrator";
-            let hint = "start the servers with --tls-cert, --tls-key and --tls-ca";
-            return Vec::from_iter((!self.is_tls).then(|| (message.to_owned(), hint.to_owned())));
+            return Vec::new();
         }
         let who = if self.is_tls { "every client with a certificate" } else { "every client" };
         let open = self.listeners.iter().filter(|(_, address)| !address.ip().is_loopback());

@@ -16,6 +16,9 @@ const CLIENT: &str = ".client.meridian";
 pub enum Identity {
     /// The connection has no TLS.
     Plaintext,
+    /// The connection has no TLS, and comes from another account of this host than the server's.
+    /// Only the native listener of a universe with users tells it from `Plaintext`.
+    OtherAccount,
     /// The connection has TLS, but no client certificate.
     Anonymous,
     /// The certificate names neither a node nor a user.
@@ -57,6 +60,7 @@ impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Identity::Plaintext | Identity::Anonymous => f.write_str("(no certificate)"),
+            Identity::OtherAccount => f.write_str("(another account)"),
             Identity::Unnamed => f.write_str("(unnamed certificate)"),
             Identity::User(name) => f.write_str(name),
             Identity::Nodes(nodes) => match &nodes[..] {

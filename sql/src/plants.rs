@@ -4,6 +4,8 @@ proto::faults! {
     Access {
         /// A session gets the role in its name, even if its user lacks that role.
         ROLE_FROM_SESSION_NAME "role-from-session-name" "U13",
+        /// The owner of a database may run the statements of an administrator.
+        OWNER_ADMINISTERS "owner-administers" "U12",
     }
     Everything {
         /// Partitioned DML skips one of its ranges.

@@ -115,7 +115,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     };
     node::run(options, Box::pin(stop), Box::new(print_ready)).await.map_err(|error| match error {
         Error::Start(error) => refused(error),
-        Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
+        Error::ApiExposed(_) | Error::ConsoleExposed(_) | Error::PostgresExposed(_) => {
+            Exit::Usage(error.to_string())
+        }
         _ => Exit::failed(error),
     })
 }

@@ -13,7 +13,7 @@ use futures::future::{BoxFuture, try_join_all};
 use proto::NodeId;
 use proto::control::ControlRequest;
 use proto::identity::{Identity, Peer};
-use proto::universe::{NodeState, UniverseMap};
+use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use rpc::server::Asked;
 use rpc::{Security, Target};
 use serde::de::DeserializeOwned;
@@ -146,6 +146,7 @@ impl Inner {
             }
             Question::ExpectUsers => {
                 self.level.expect_users()?;
+                rpc::account::require();
                 self.guard.expect_users();
                 Value::Null
             }
@@ -219,6 +220,9 @@ impl BeforeFirstUser for Inner {
             }
             let map = self.root.reload().await?;
             let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
+            for info in present.clone().filter(|_| !self.security.is_tls()) {
+                check_account(info).await?;
+            }
             let told: Arc<BTreeSet<NodeId>> = Arc::new(present.map(|info| info.node).collect());
             let tell = |node: NodeId| async move {
                 let told = self.ask::<()>(node, &Question::ExpectUsers).await;
@@ -239,6 +243,19 @@ impl BeforeFirstUser for Inner {
             Ok(Box::new(check) as Check<'_>)
         })
     }
+}
+
+/// Without TLS, users would make servers of different accounts refuse each other (U6).
+async fn check_account(info: &NodeInfo) -> Result<(), Error> {
+    let addresses = tokio::net::lookup_host(&info.address).await.into_iter().flatten();
+    if addresses.filter_map(rpc::account::of_listener).any(|uid| uid == rpc::account::own()) {
+        return Ok(());
+    }
+    Err(Error::Invalid(format!(
+        "the first user needs every node, and without TLS, all under one account of a Linux host; \
+         this account has no server at {}, the address of {}",
+        info.address, info.node
+    )))
 }
 
 /// Names a request if it is an operator's order. Nodes send the other changes to each other.

@@ -113,13 +113,17 @@ impl Caller<'_> {
 
     /// A client of the Cloud Spanner API in gRPC. Its requests come from [`Self::request`].
     pub async fn grpc(&self) -> SpannerClient<Channel> {
+        SpannerClient::new(self.channel().await)
+    }
+
+    pub async fn channel(&self) -> Channel {
         let (connector, port) = (self.connector(Proof::Token, b"h2"), self.ports.api);
         let connect = tower::service_fn(move |_| {
             let connector = connector.clone();
             async move { secure(connector, port).await.map(TokioIo::new) }
         });
         let endpoint = Endpoint::from_static("http://127.0.0.1");
-        SpannerClient::new(endpoint.connect_with_connector(connect).await.expect("a channel"))
+        endpoint.connect_with_connector(connect).await.expect("a channel")
     }
 
     /// A connection to the PostgreSQL port. Without a certificate, the password counts.

@@ -15,4 +15,5 @@ mod plants;
 #[path = "../../../tests/tests/support/ports.rs"]
 mod ports;
 mod postgres;
+mod refusals;
 mod universe;

@@ -1,6 +1,7 @@
 //! The tests of access catch their planted faults. There is a single test, because a fault applies
 //! to the whole process.
 
+use crate::refusals::{self, Interface};
 use crate::universe::Universe;
 use crate::{keys, lifetimes, matrix};
 use proto::plant::{Suite, plant_fault};
@@ -38,6 +39,12 @@ async fn the_tests_catch_every_planted_fault() {
                 matrix::borrowed_roles(&universe).await.wrong,
                 r#"clerk, as boss, {"sql":"SELECT * FROM wages"}: Allowed"#,
             ),
+            sql::plants::OWNER_ADMINISTERS => {
+                let spoiled = refusals::with_objects().await;
+                let found = refusals::statements(&spoiled, "owner", Interface::Console).await;
+                spoiled.close().await;
+                has(found.wrong, "owner, Console, SHOW QUERIES: Allowed")
+            }
             _ => false,
         };
         assert!(is_caught, "{}", fault.name());

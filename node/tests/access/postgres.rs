@@ -29,7 +29,7 @@ const STATEMENTS: &[(&str, &[&str])] = &[
     ("CREATE USER ME", ADMIN),
 ];
 
-fn answer<T>(result: &Result<T, Error>) -> Answer {
+pub fn answer<T>(result: &Result<T, Error>) -> Answer {
     match result.as_ref().map_err(|error| (error.code().map(|code| code.code()), error)) {
         Ok(_) => Answer::Allowed,
         // The division shows that a row of the catalog is hidden.

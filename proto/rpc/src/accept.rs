@@ -240,6 +240,10 @@ async fn identify(
         Security::Plaintext if first[0] != HTTP2 && plaintext == Plaintext::Grpc => {
             return Err(Refusal::Because("the peer does not speak gRPC".into()));
         }
+        Security::Plaintext if plaintext == Plaintext::Grpc => {
+            let caller = Caller::native(address, tcp.local_addr().map_err(failed)?);
+            return Ok((Stream::Plain(tcp), caller));
+        }
         Security::Plaintext => return Ok((Stream::Plain(tcp), Caller::unchecked(address))),
         Security::Tls(tls) => tls,
     };

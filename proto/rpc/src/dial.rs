@@ -5,6 +5,7 @@
 //! would learn of a refusal only with its first call. Waiting for those bytes ensures that every
 //! connection failure is reported before a request is sent.
 
+use crate::account;
 use crate::calls::{Client, FrameClient};
 use crate::frames::{Protocol, ask_for_frames};
 use crate::hello::too_old;
@@ -159,6 +160,16 @@ async fn open(to: &Target, security: &Security) -> Result<Monitored, String> {
     let tcp = TcpStream::connect(&to.address).await.map_err(reason)?;
     set_options(&tcp).map_err(reason)?;
     let (stream, plain) = match security {
+        // Another account can take the port of a server that has stopped (U6).
+        Security::Plaintext
+            if account::is_required()
+                && !account::of_listener(tcp.peer_addr().map_err(reason)?)
+                    .is_some_and(account::is_trusted) =>
+        {
+            return Err(
+                "another account listens there; with users, servers need one account or TLS".into(),
+            );
+        }
         Security::Plaintext => (Stream::Plain(tcp), true),
         Security::Tls(tls) => {
             let connector = TlsConnector::from(tls.client());

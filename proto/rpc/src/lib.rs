@@ -52,6 +52,7 @@
 //! report why a handshake failed.
 
 mod accept;
+pub mod account;
 mod calls;
 pub mod connection;
 pub mod delays;

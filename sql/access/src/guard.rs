@@ -219,8 +219,8 @@ impl Guard {
         }
     }
 
-    /// The account of a caller at the native listener, where a local caller without TLS is an
-    /// administrator (U6).
+    /// The account of a caller at the native listener, where a caller without TLS is an
+    /// administrator if it has the server's own account (U6).
     ///
     /// # Errors
     /// The same as for [`by_certificate`](Self::by_certificate).
@@ -254,6 +254,10 @@ impl Guard {
             (Some(_), Identity::Unnamed) => {
                 refused("the certificate names no user: it needs the name USER.client.meridian")
             }
+            (Some(_), Identity::OtherAccount) => refused(
+                "this universe has users: without TLS, only the server's own account has permission \
+                 here; use a certificate, or a password at the PostgreSQL port",
+            ),
             (Some(_), _) => refused("this universe has users: send a token or a certificate"),
         }
     }

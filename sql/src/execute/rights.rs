@@ -4,11 +4,12 @@
 //!   ADMIN, OWNER ──▶ no role: all rows and the schema
 //!   READER, roles ─▶ a list of roles, whose privileges `tables` checks for each table
 //! ```
-//! `SET ROLE` replaces the list by one role that it includes.
+//! `SET ROLE` replaces the list by one role that it includes. Every interface that runs SQL for a
+//! caller asks [`Database::check_rights`].
 
 use super::database::Database;
 use crate::parser::operator::OperatorCommand;
-use crate::parser::{Ast, DatabaseCommand, PlacementCommand, SchemaCommand, SetOptions};
+use crate::parser::{Ast, DatabaseCommand, Name, PlacementCommand, SchemaCommand, SetOptions};
 use crate::plants;
 use crate::query::parsed::Parsed;
 use access::{Account, DatabaseId, Level, Rank, Role};
@@ -69,41 +70,6 @@ impl Database {
         }
         Ok(self.with_role(Some(role)))
     }
-
-    /// Rejects statements that need full privileges if the session has a role.
-    fn check_role(&self, statement: &Ast) -> Result<()> {
-        let Some(role) = &self.role else { return Ok(()) };
-        let is_allowed = match statement {
-            Ast::Query(_)
-            | Ast::Explain { .. }
-            | Ast::ExplainChange { .. }
-            | Ast::Dml(..)
-            | Ast::Partitioned(_)
-            | Ast::Session(_) => true,
-            Ast::Postgres(command) => !matches!(
-                **command,
-                Command::Truncate { restarts: true, .. }
-                    | Command::Ddl(_)
-                    | Command::CreateDatabase(_)
-                    | Command::SetForDatabase { .. }
-            ),
-            Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
-                role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)
-            }
-            _ => false,
-        };
-        match &self.user {
-            _ if is_allowed => Ok(()),
-            Some(user) if !user.has(Level::Owner, id_of(self.prefix())) => {
-                Err(denied(&user.lacks("OWNER on the database")))
-            }
-            _ => {
-                let message = format!("role `{role}` can only run queries and changes of rows");
-                Err(Error::new(ErrorKind::PermissionDenied, message)
-                    .with_hint("run other statements in a session without a role"))
-            }
-        }
-    }
 }
 
 #[doc(hidden)]
@@ -147,50 +113,105 @@ impl Database {
     /// # Errors
     /// `PermissionDenied`.
     pub async fn check_rights(&self, parsed: &Parsed) -> Result<()> {
-        let statement = parsed.statement();
-        let Some(user) = &self.user else { return self.check_role(statement) };
-        let owns = async |name: &Option<crate::parser::Name>| {
-            let database = match name {
-                Some(name) => self.databases.prefix_of(&name.text).await?,
-                None => self.prefix(),
-            };
-            let is_owner = user.has(Level::Owner, id_of(database));
-            if is_owner { Ok(()) } else { Err(denied(&user.lacks("OWNER on the database"))) }
-        };
+        let need = Need::of(parsed.statement());
+        if let Some(user) = &self.user {
+            match need {
+                Need::SignIn => return Ok(()),
+                Need::Admin if !has_fault(plants::OWNER_ADMINISTERS) => {
+                    user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
+                }
+                Need::Owner(Some(other)) => {
+                    check_owner(user, self.databases.prefix_of(&other.text).await?)?;
+                }
+                _ => {}
+            }
+            self.check_entry()?;
+        }
+        let Some(role) = &self.role else { return Ok(()) };
+        let reads_all = || role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER);
+        if matches!(need, Need::Entry) || matches!(need, Need::Reader) && reads_all() {
+            return Ok(());
+        }
+        self.user.iter().try_for_each(|user| check_owner(user, self.prefix()))?;
+        let message = format!("role `{role}` can only run queries and changes of rows");
+        Err(Error::new(ErrorKind::PermissionDenied, message)
+            .with_hint("run other statements in a session without a role"))
+    }
+}
+
+/// The right that a kind of statement needs. [`Rights`](tables::catalog::Rights) then checks each
+/// table that it uses.
+#[derive(Clone, Copy)]
+enum Need<'s> {
+    /// Any user may run it, even without a grant. It reaches only the user's own account and
+    /// sessions, or `access` checks it.
+    SignIn,
+    /// Any grant in the database.
+    Entry,
+    Reader,
+    /// `OWNER` on the session's database, and on another one that the statement names.
+    Owner(Option<&'s Name>),
+    Admin,
+}
+
+impl Need<'_> {
+    /// Each list names the kinds that need less, so a new kind needs the most until it is added.
+    fn of(statement: &Ast) -> Need<'_> {
+        use {Command as C, DatabaseCommand as D, OperatorCommand as O, PlacementCommand as P};
         match statement {
-            // A user without any grant must be able to leave, and to change the password.
-            Ast::User(_) | Ast::Database(DatabaseCommand::Show | DatabaseCommand::Use(_)) => {
-                return Ok(());
-            }
-            // They reach only the user's own sessions.
-            Ast::Operator(OperatorCommand::ShowSessions | OperatorCommand::CancelSession(_)) => {
-                return Ok(());
-            }
+            Ast::User(_)
+            | Ast::Database(D::Show | D::Use(_))
+            | Ast::Operator(O::ShowSessions | O::CancelSession(_)) => Need::SignIn,
+            Ast::Query(_)
+            | Ast::Explain { .. }
+            | Ast::ExplainChange { .. }
+            | Ast::Dml(..)
+            | Ast::Partitioned(_)
+            | Ast::Session(_) => Need::Entry,
+            Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => Need::Reader,
+            Ast::Schema(_)
+            | Ast::Batch(_)
+            | Ast::Placement(P::ShowRanges(_) | P::ShowPlacements) => Need::Owner(None),
             Ast::Database(
-                DatabaseCommand::SetSwitch { database, .. }
-                | DatabaseCommand::Tune { database, others: None, .. },
+                D::SetSwitch { database, .. } | D::Tune { database, others: None, .. },
             )
-            | Ast::Placement(PlacementCommand::SetOptions(SetOptions {
+            | Ast::Placement(P::SetOptions(SetOptions {
                 database,
                 retention: None,
                 placement: None,
                 ..
-            })) => owns(database).await?,
-            Ast::Placement(PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements) => {}
-            Ast::Database(_) | Ast::Placement(_) | Ast::Operator(_) => {
-                user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
-            }
-            Ast::Postgres(command) if let Command::SetForDatabase { database, .. } = &**command => {
-                owns(database).await?
-            }
-            Ast::Postgres(command) if matches!(**command, Command::CreateDatabase(_)) => {
-                user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
-            }
-            _ => {}
+            })) => Need::Owner(database.as_ref()),
+            Ast::Database(_) | Ast::Placement(_) | Ast::Operator(_) => Need::Admin,
+            Ast::Postgres(command) => match &**command {
+                C::Nothing
+                | C::Set { .. }
+                | C::SetDefaults(_)
+                | C::Show(_)
+                | C::SetConstraints { .. }
+                | C::ResetAll
+                | C::DiscardAll
+                | C::DiscardSequences
+                | C::DiscardTemporary
+                | C::Prepare { .. }
+                | C::Execute { .. }
+                | C::Deallocate(_)
+                | C::Declare { .. }
+                | C::Fetch { .. }
+                | C::Close(_)
+                | C::Copy(_)
+                | C::Truncate { restarts: false, .. }
+                | C::Lock { .. } => Need::Entry,
+                C::Truncate { .. } | C::Ddl(_) => Need::Owner(None),
+                C::SetForDatabase { database, .. } => Need::Owner(database.as_ref()),
+                C::CreateDatabase(_) => Need::Admin,
+            },
         }
-        self.check_entry()?;
-        self.check_role(statement)
     }
+}
+
+fn check_owner(user: &Account, database: Prefix) -> Result<()> {
+    let is_owner = user.has(Level::Owner, id_of(database));
+    if is_owner { Ok(()) } else { Err(denied(&user.lacks("OWNER on the database"))) }
 }
 
 pub(crate) fn id_of(database: Prefix) -> DatabaseId {

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tables::RangeRead;
-use tables::catalog::{Access, Catalog, Table, TableIndex};
+use tables::catalog::{Catalog, Table, TableIndex};
 use tables::lease::Schema;
 use tables::read::Reader;
 use tables::vectors::{Candidates, Clustered, Search};
@@ -81,12 +81,8 @@ impl Transactional {
             Reader::ReadWrite(txn, _) if txn.has_touched(|_| true) => Priority::Inherited,
             _ => Priority::Low,
         };
-        // A role that may not lock the row fails later, with its own error.
-        let may_lock = |need: &Need| {
-            !need.is_asked_for() || catalog.check(&plan.tables()[0], Access::Update(&[])).is_ok()
-        };
         Transactional {
-            only_lock: plan.lock_of_only_row().filter(may_lock),
+            only_lock: plan.lock_of_only_row(),
             ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..)), priority),
             reader,
             verifies_reads,

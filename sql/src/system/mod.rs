@@ -194,6 +194,7 @@ pub(crate) async fn load(
             let schema = activity.schema(catalog.prefix).ok_or_else(closed)?;
             rows.extend(database::retention(&schema).await?);
         }
+        privileges::conceal(table, &mut rows, catalog);
         let visible = privileges::visible(table, rows, catalog);
         loaded.push(Lookup::of(visible.iter().map(|row| table.complete(row)).collect()));
     }

@@ -1,10 +1,13 @@
 //! Roles and their privileges, and the rows that a session with a role may see.
 
+use super::activity::fingerprint;
+use super::statements::without_literals;
 use super::{Declaration, SPANNER_SYS, SystemTable, is_system_schema, named};
 use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::{
-    Catalog, Grant, INFO_READER, Privilege, Role, SYS_READER, SYSTEM_ROLES, Table, is_system,
+    ALL_READER, Catalog, Grant, INFO_READER, Privilege, Role, SYS_READER, SYSTEM_ROLES, Table,
+    is_system,
 };
 use tables::{Row, Value};
 
@@ -46,6 +49,29 @@ pub(super) fn check(table: &SystemTable, catalog: &Catalog) -> Result<()> {
             Err(rights.refuse("table", &name, &format!("membership in {SYS_READER}")))
         }
         _ => Ok(()),
+    }
+}
+
+/// Hides the values of rows that statistics quote, unless the session may read all rows anyway.
+pub(super) fn conceal(of: &SystemTable, rows: &mut [Row], catalog: &Catalog) {
+    if catalog.rights.as_ref().is_none_or(|rights| rights.includes(ALL_READER)) {
+        return;
+    }
+    let place = |name: &str| of.columns.iter().position(|column| column.name == name);
+    let statement = place("TEXT").zip(place("TEXT_FINGERPRINT"));
+    let key = place("ROW_RANGE_START_KEY");
+    for row in rows {
+        if let Some((written, print)) = statement {
+            let shown = without_literals(text(&row[written]), catalog.dialect);
+            (row[print], row[written]) = (fingerprint(&shown), shown.into());
+        }
+        // A key is written as `albums(2,1)`.
+        let hidden = |key: &str| format!("{}(?)", key.split('(').next().unwrap_or_default());
+        match key.map(|key| &mut row[key]) {
+            Some(Value::String(key)) => *key = hidden(key),
+            Some(Value::Bytes(key)) => *key = hidden(&String::from_utf8_lossy(key)).into_bytes(),
+            _ => {}
+        }
     }
 }
 

@@ -202,7 +202,7 @@ impl Execution {
 }
 
 /// A statement with `?` in the place of each literal, and without its comments.
-fn without_literals(text: &str, dialect: Dialect) -> String {
+pub(super) fn without_literals(text: &str, dialect: Dialect) -> String {
     let (mut shown, mut end) = (String::new(), 0);
     for part in parts_in(text, dialect) {
         if part.range.start > end && !shown.ends_with(' ') {

@@ -87,8 +87,6 @@ fn users_and_insecure_exclude_each_other() {
     let server = node.start();
     node.ask(&["sql", "-e", "CREATE USER ada"]).fails(&["must be ADMIN"]);
     node.ask(&["sql", "-e", "CREATE USER ada ADMIN"]).ok();
-    let status = node.ask(&["admin", "status"]).ok();
-    assert!(status.contains("every program on a server's host is an administrator"), "{status}");
     drop(server);
     let refused = run(node.command().arg("--insecure"));
     assert!(refused.stderr.contains("exclude each other"), "{refused:?}");

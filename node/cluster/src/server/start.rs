@@ -134,6 +134,9 @@ impl Start {
         if self.config.insecure && (self.folder.identity.users || self.config.creates_users) {
             return Err(users::insecure());
         }
+        if self.folder.identity.users || self.config.creates_users {
+            rpc::account::require();
+        }
         self.prepare_time(&engine)?;
         let key = self.folder.key()?;
         let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));

@@ -1,12 +1,13 @@
 //! Caller identity.
 
+use crate::account;
 use crate::limit::ExcessConnection;
 use proto::NodeId;
 use proto::identity::{Identity, Peer};
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use webpki::EndEntityCert;
 
 /// The name in a node's certificate: `n3.node.meridian`.
@@ -18,6 +19,9 @@ pub fn node_name(node: NodeId) -> String {
 #[derive(Clone, Debug)]
 pub struct Caller {
     peer: Peer,
+    /// For a connection without TLS to the native listener: its end there, and the peer once its
+    /// account has been looked up (U6).
+    native: Option<Arc<(SocketAddr, OnceLock<Peer>)>>,
     /// The certificate that the handshake verified, if there is one.
     certificate: Option<CertificateDer<'static>>,
     /// Why this caller's requests must be refused, or `None` if they can be served.
@@ -32,7 +36,19 @@ impl Caller {
     /// A caller without a certificate: it uses plaintext, or is in the same process.
     pub fn unchecked(address: SocketAddr) -> Caller {
         let peer = Peer { address, identity: Identity::Plaintext };
-        Caller { peer, certificate: None, refusal: None, speaks: 1, is_known: Arc::default() }
+        Caller {
+            peer,
+            native: None,
+            certificate: None,
+            refusal: None,
+            speaks: 1,
+            is_known: Arc::default(),
+        }
+    }
+
+    /// A caller without TLS that has connected to the native listener at `server`.
+    pub(crate) fn native(address: SocketAddr, server: SocketAddr) -> Caller {
+        Caller { native: Some(Arc::new((server, OnceLock::new()))), ..Caller::unchecked(address) }
     }
 
     /// A caller after a TLS handshake, which has verified its certificate if it has one.
@@ -47,6 +63,7 @@ impl Caller {
         };
         Caller {
             peer: Peer { address, identity },
+            native: None,
             certificate,
             refusal: None,
             speaks: 1,
@@ -95,16 +112,33 @@ impl Caller {
 
     /// The caller's address, and the name in its certificate.
     pub fn peer(&self) -> &Peer {
-        &self.peer
+        let Some((server, known)) = self.native.as_deref().filter(|_| account::is_required())
+        else {
+            return &self.peer;
+        };
+        known.get_or_init(|| {
+            let address = self.peer.address;
+            let is_trusted = account::of_caller(address, *server).is_some_and(account::is_trusted);
+            let identity = if is_trusted { Identity::Plaintext } else { Identity::OtherAccount };
+            Peer { address, identity }
+        })
     }
 
-    /// Checks that the caller may act as a node. Without TLS every caller may.
+    /// Checks that the caller may act as a node. Without TLS every trusted [`account`] may.
     ///
     /// # Errors
     /// Returns an explanation if the caller's certificate does not contain the node's name.
     pub fn may_speak_as(&self, node: NodeId) -> Result<(), String> {
-        if self.peer.identity == Identity::Plaintext {
-            return Ok(());
+        match self.peer().identity {
+            Identity::Plaintext => return Ok(()),
+            Identity::OtherAccount => {
+                return Err(format!(
+                    "{} belongs to another account than this server, so it is not {node}; with \
+                     users, servers need one account or TLS",
+                    self.address()
+                ));
+            }
+            _ => {}
         }
         let name = node_name(node);
         let refused = |reason: &dyn std::fmt::Display| {

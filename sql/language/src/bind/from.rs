@@ -369,6 +369,9 @@ impl Binder<'_> {
                 .map(|read| (read.column, Type::of_column(&table.columns()[read.position])));
             self.dependencies.push((key.collect(), all.collect()));
         }
+        if self.lock > self.least_lock() {
+            self.privileges.add_locked(table);
+        }
         let mut scan = Scan {
             table: table.clone(),
             columns,

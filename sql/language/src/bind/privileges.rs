@@ -15,6 +15,8 @@ pub struct Privileges {
     views: Vec<String>,
     /// The key columns of the indexes that hints force.
     orders: Vec<(Arc<Table>, Vec<usize>)>,
+    /// The tables whose rows `FOR UPDATE` or `FOR SHARE` locks, also through a view.
+    locked: Vec<Arc<Table>>,
 }
 
 /// One use of a table.
@@ -49,6 +51,7 @@ impl Privileges {
             let columns: Vec<usize> = columns.iter().map(|(_, position)| *position).collect();
             rights.check(table, Access::Select(&columns))?;
         }
+        self.locked.iter().try_for_each(|table| rights.check(table, Access::Update(&[])))?;
         let mut orders = self.orders.iter();
         orders.try_for_each(|(table, columns)| rights.check(table, Access::Select(columns)))
     }
@@ -103,6 +106,10 @@ impl Privileges {
         for read in &mut self.reads {
             read.columns.retain(|(column, _)| needed.contains(column));
         }
+    }
+
+    pub(super) fn add_locked(&mut self, table: &Arc<Table>) {
+        self.locked.push(table.clone());
     }
 
     pub(super) fn add_view(&mut self, name: &str) {

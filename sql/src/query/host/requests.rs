@@ -116,7 +116,6 @@ impl Transactional {
             .catalog
             .by_id(calls[0][0].int()? as u32)
             .ok_or_else(|| Error::internal("the plan names a table that does not exist"))?;
-        self.catalog.check(table, tables::catalog::Access::Update(&[]))?;
         let mut keys = Vec::new();
         // An outer join gives NULL for a row that it lacks.
         for call in calls.iter().filter(|call| !call.iter().any(Datum::is_null)) {

@@ -5,11 +5,13 @@ use crate::postgres::State;
 use crate::sessions::waits::Look;
 use crate::sessions::{Awaited, Doing, Interface, SessionEntry};
 use crate::system::activity::fingerprint;
+use crate::system::statements::without_literals;
 use proto::claim::Claim;
 use proto::locking::TableMode;
 use proto::locks::Lock;
 use proto::root_rows;
 use scalar::Datum;
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use tables::catalog::Catalog;
 use txn::server::locks::Mode;
@@ -151,13 +153,20 @@ fn locks(source: &Source<'_>) -> Rows {
     rows
 }
 
-/// The statements that this server has run in the last hour.
+/// The statements that this server has run in the last hour. As in PostgreSQL, those that differ only
+/// in their constants are one.
 fn statements(source: &Source<'_>) -> Rows {
     let own = source.activity.recent().into_iter().filter(|(of, _)| *of == source.catalog.prefix);
-    own.map(|(_, recent)| {
-        let (ms, count) = (recent.time.as_secs_f64() * 1e3, recent.count.cast_signed());
-        let (id, rows) = (fingerprint(&recent.text), recent.rows.cast_signed());
-        row![own_oid(source), &id, &*recent.text, count, ms, ms / count as f64, rows]
-    })
-    .collect()
+    let mut sums: BTreeMap<String, (f64, i64, i64)> = BTreeMap::new();
+    for (_, recent) in own {
+        let (ms, count, rows) =
+            sums.entry(without_literals(&recent.text, source.catalog.dialect)).or_default();
+        *ms += recent.time.as_secs_f64() * 1e3;
+        *count += recent.count.cast_signed();
+        *rows += recent.rows.cast_signed();
+    }
+    let row = |(text, (ms, count, rows)): (String, (f64, i64, i64))| {
+        row![own_oid(source), &fingerprint(&text), &*text, count, ms, ms / count as f64, rows]
+    };
+    sums.into_iter().map(row).collect()
 }
