@@ -29,7 +29,6 @@ use txn::server::Origin;
 const ATTEMPT_MS_MAX: u64 = 8_000;
 /// The number of data groups in a new universe, excluding the root group.
 const GROUPS_DEFAULT: u32 = 4;
-const RETENTION_DEFAULT: Duration = Duration::from_secs(3_600);
 /// How long to wait for the clocks to get error bounds when a universe is opened.
 const CLOCK_WAIT_DEFAULT: Duration = Duration::from_secs(15);
 /// How long a closing universe waits for its leaders to give up their leases, so that the next
@@ -125,7 +124,7 @@ impl Builder {
         if !(1..=256).contains(&groups) {
             return Err(OpenError::Invalid(format!("{groups} groups: choose 1 to 256")));
         }
-        let retention_s = self.retention.unwrap_or(RETENTION_DEFAULT).as_secs();
+        let retention_s = self.retention.unwrap_or(sql::RETENTION_DEFAULT).as_secs();
         if !(1..=7 * 86_400).contains(&retention_s) {
             return Err(OpenError::Invalid(format!(
                 "retention of {retention_s} s: choose 1 s to 7 d"

@@ -80,6 +80,7 @@ pub use language::googlesql::parse::user::holds_secret;
 pub use language::googlesql::strict;
 pub use language::postgres::texts::portable;
 pub use postgres::copy::file::CopyFile;
+pub use postgres::copy::load::CopyLoad;
 pub use query::NO_PARAMS;
 pub use query::admission::Load;
 pub use query::failures::PANIC;
@@ -109,6 +110,7 @@ pub use tables::write::EncodedRow;
 pub use tables::write::NewRows;
 pub use tables::write::RowEncoder;
 
+pub use execute::placement::dump::SettingsDump;
 pub use execute::watch::{Watch, WatchBuilder};
 pub use execute::{
     COMMIT_DELAY_MAX, Command, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
@@ -123,13 +125,13 @@ pub use language::googlesql::parse::{
 pub use language::print::{literal, read_name};
 pub use language::syntax::split::{parts_in, split};
 pub use query::profile::{Profile, ProfileStep};
-pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
+pub use tables::databases::{CopyProgress, MAIN, RETENTION_DEFAULT, SavedDatabase, StoredSettings};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};
 pub use tables::encoding::{key as keys, row};
 pub use tables::jobs::Kind as JobKind;
 pub use tables::lease::Raise;
 pub use tables::{ChangeBatch, ChangeKind, RowChange};
 pub use tables::{
-    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, Struct, Type, Value,
-    catalog, json, kind_name, numeric, timestamp_text,
+    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, Struct, Timestamp, Type,
+    Value, catalog, json, kind_name, numeric, timestamp_text,
 };

@@ -3,6 +3,7 @@
 use ::history::certificates::file::Lines;
 use ::history::certificates::{Checker, Header, Judgement, Objection};
 use command::exit::Exit;
+use command::output::stdout;
 use indicatif::{ProgressBar, ProgressStyle};
 use proto::seal::fingerprint;
 use serde_json::{Value, json};
@@ -23,7 +24,7 @@ const BYTES_PER_STEP: u64 = 1 << 18;
 pub fn run(file: &Path, key: Option<&Path>, stories: usize, json: bool) -> Result<(), Exit> {
     let key = key.map(read_key).transpose()?;
     let verdict = judge(file, key)?;
-    let out = &mut io::stdout();
+    let out = &mut stdout();
     if json {
         writeln!(out, "{:#}", verdict.object(stories))?;
     } else {

@@ -3,6 +3,7 @@
 use ::history::file::{Header, Lines, Malformed};
 use ::history::{Actor, Checker, Cycle, Judgement, Kind, Story, Violation};
 use command::exit::Exit;
+use command::output::stdout;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use sim::checkers::conservation;
@@ -20,7 +21,7 @@ const BYTES_PER_STEP: u64 = 1 << 18;
 /// The file cannot be read, or the history has an anomaly.
 pub fn run(file: &Path, stories: usize, json: bool, permits_skew: bool) -> Result<(), Exit> {
     let verdict = judge(file, permits_skew)?;
-    let out = &mut io::stdout();
+    let out = &mut stdout();
     if json {
         writeln!(out, "{:#}", verdict.object(stories))?;
     } else {

@@ -3,10 +3,10 @@
 use crate::database::in_database;
 use command::exit::Exit;
 use command::output::progress::ProgressDisplay;
+use command::output::stdout;
 use command::output::{Format, Heading, Printer};
 use command::target::{DatabaseChoice, Target};
 use sql::{Database, Type, Value};
-use std::io;
 
 /// Checks every index of the chosen database.
 ///
@@ -26,7 +26,7 @@ async fn check(database: &Database) -> Result<(), Exit> {
     let int = |n: u64| Value::Int64(i64::try_from(n).unwrap_or(i64::MAX));
     let counts = ["rows", "entries", "differences"].map(|name| Heading::new(name, Type::Int64));
     let headings = [Heading::new("index", Type::String(None))].into_iter().chain(counts);
-    let mut out = io::stdout();
+    let mut out = stdout();
     let mut printer = Printer::new(&mut out, Format::Table, headings.collect())?;
     for (name, found) in &verified {
         let counts = [found.rows, found.entries, found.differences].map(int);

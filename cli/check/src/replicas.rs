@@ -4,6 +4,7 @@ mod compare;
 pub mod folders;
 
 use command::exit::Exit;
+use command::output::stdout;
 use command::output::{Format, Heading, Printer};
 use compare::{Line, compare};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -22,7 +23,7 @@ pub fn run(folders: &[PathBuf]) -> Result<(), Exit> {
     let disks = folders::open_disks(folders)?;
     let nodes: Vec<(NodeId, &dyn Engine)> =
         disks.engines.iter().map(|(node, engine)| (*node, engine as &dyn Engine)).collect();
-    let difference = check(&nodes, &mut io::stdout())?;
+    let difference = check(&nodes, &mut stdout())?;
     match difference {
         None => Ok(()),
         Some(difference) => Err(Exit::Failed(difference)),

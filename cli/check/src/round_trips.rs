@@ -42,6 +42,8 @@ enum Way {
     DumpAsCsv,
     Inserts,
     Export(&'static str),
+    /// `COPY` or `\copy` in both directions, with this extension.
+    Copy(&'static str),
     /// Restores all of what this command has written.
     Universe(&'static str),
     Database,
@@ -54,13 +56,18 @@ enum Way {
 }
 
 /// Each way, with the name of its copy.
-const WAYS: [(&str, Way); 19] = [
+const WAYS: [(&str, Way); 24] = [
     ("dump", Way::Dump),
     ("dump_csv", Way::DumpAsCsv),
     ("export_insert", Way::Inserts),
     ("export_csv", Way::Export("csv")),
+    ("export_tsv", Way::Export("tsv")),
     ("export_json", Way::Export("json")),
     ("export_parquet", Way::Export("parquet")),
+    ("export_xlsx", Way::Export("xlsx")),
+    ("copy_csv", Way::Copy("csv")),
+    ("copy_json", Way::Copy("json")),
+    ("copy_parquet", Way::Copy("parquet")),
     ("restore_universe", Way::Universe("backup")),
     ("restore_salvage", Way::Universe("salvage")),
     ("restore_database", Way::Database),
@@ -183,7 +190,7 @@ impl Origin {
         for table in &sample.tables {
             cells.push(state::cells(&database, &table.name, |_| ()).await?);
         }
-        Ok(Origin { schema: state::schema(&database).await, cells, keys })
+        Ok(Origin { schema: state::schema(&database).await?, cells, keys })
     }
 }
 
@@ -223,6 +230,7 @@ impl Trip<'_> {
             Way::DumpAsCsv => commands.dump_as_csv(copy),
             Way::Inserts => commands.inserts(copy),
             Way::Export(format) => commands.export(copy, format),
+            Way::Copy(extension) => commands.copy(copy, extension),
             Way::Universe(from) => {
                 commands.run("restore", &["--from", from, "--data", copy]).map(drop)
             }
@@ -259,13 +267,13 @@ impl Trip<'_> {
                 self.compare_all(&Opened::at(folder, copy).await?.database(ORIGIN).await?).await
             }
             Way::Tables => self.compare_rows(&universe.database(ORIGIN).await?, "_2").await,
-            Way::Export("parquet") => {
+            Way::Export("xlsx") => {
                 let (origin, copy) =
                     (universe.database(ORIGIN).await?, universe.database(copy).await?);
                 for sample::Table { name, .. } in &sample.tables {
                     state::compare(
-                        &state::cells(&origin, name, Value::cut_to_micros).await?,
-                        &state::cells(&copy, name, |_| ()).await?,
+                        &state::cells(&origin, name, state::without_zeros).await?,
+                        &state::cells(&copy, name, state::without_zeros).await?,
                     )?;
                 }
                 Ok(())
@@ -278,14 +286,14 @@ impl Trip<'_> {
                 }
                 // The origin has restored tables by now.
                 let origin = universe.database(ORIGIN).await?;
-                state::compare(&state::schema(&origin).await, &state::schema(&database).await)
+                state::compare(&state::schema(&origin).await?, &state::schema(&database).await?)
             }
             _ => self.compare_rows(&universe.database(copy).await?, "").await,
         }
     }
 
     async fn compare_all(&self, copy: &Arc<Database>) -> Outcome {
-        state::compare(&self.origin.schema, &state::schema(copy).await)?;
+        state::compare(&self.origin.schema, &state::schema(copy).await?)?;
         self.compare_rows(copy, "").await?;
         let verified = copy.verify_indexes(&|_, _| {}).await?;
         if let Some(fault) = verified.iter().find_map(|(_, found)| found.told.first()) {

@@ -4,6 +4,7 @@ use client::Universe;
 use command::data::refused;
 use command::exit::Exit;
 use command::interrupt::ctrl_c;
+use command::output::stdout;
 use command::temporary::TemporaryFolder;
 use fuzz::Summary;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -50,7 +51,7 @@ pub async fn run<F: Display>(
     bad: &str,
     mut check: impl AsyncFnMut(u64) -> sql::Result<Result<Summary, F>>,
 ) -> Result<(), Exit> {
-    let out = &mut io::stdout();
+    let out = &mut stdout();
     let bar = bar(seeds.end - seeds.start);
     let mut summary = Summary::default();
     let mut failures = 0;

@@ -5,21 +5,35 @@
 //! is kept for the next one.
 
 use crate::exit::Exit;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{OnceLock, mpsc};
-use tokio::signal::unix::{SignalKind, signal};
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
 
 /// The number of times that Ctrl-C was pressed.
 static PRESSED: OnceLock<watch::Sender<u64>> = OnceLock::new();
 /// How many of these a task has taken.
 static TAKEN: AtomicU64 = AtomicU64::new(0);
+static TAKES_TERMINATION: AtomicBool = AtomicBool::new(false);
 
 /// Installs the handler, after which Ctrl-C no longer terminates the process by itself. Some code,
 /// such as a line editor, replaces the handler temporarily and then restores the one it found. Call
 /// this function before any such code runs.
 pub fn install_handler() {
     PRESSED.get_or_init(listen);
+}
+
+/// Like [`install_handler`], and lets SIGTERM count as Ctrl-C. Call it first.
+pub fn install_handler_with_termination() {
+    TAKES_TERMINATION.store(true, Ordering::Relaxed);
+    install_handler();
+}
+
+/// Whether a signal is left to the tasks, so that it must not end the process.
+pub(crate) fn takes(signal: i32) -> bool {
+    PRESSED.get().is_some()
+        && (signal == SIGINT || signal == SIGTERM && TAKES_TERMINATION.load(Ordering::Relaxed))
 }
 
 /// Returns a future that completes at the first Ctrl-C that no task had taken at this call. So one
@@ -53,22 +67,11 @@ pub async fn or_stopped<T>(work: impl Future<Output = Result<T, Exit>>) -> Resul
 fn listen() -> watch::Sender<u64> {
     let (sender, _) = watch::channel(0);
     let count = sender.clone();
-    let (ready, is_ready) = mpsc::channel::<()>();
-    std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        // If the runtime cannot be created, no handler is installed, and Ctrl-C terminates the
-        // process.
-        let Ok(runtime) = runtime else { return };
-        runtime.block_on(async {
-            let Ok(mut interrupts) = signal(SignalKind::interrupt()) else { return };
-            drop(ready);
-            while interrupts.recv().await.is_some() {
-                count.send_modify(|times| *times += 1);
-            }
-        });
-    });
-    // Wait until the handler is installed or its installation has failed. Either way the channel
-    // closes without a message being sent.
-    let _ = is_ready.recv();
+    let termination = TAKES_TERMINATION.load(Ordering::Relaxed).then_some(SIGTERM);
+    // Without a handler, the signals terminate the process.
+    if let Ok(mut signals) = Signals::new([SIGINT].into_iter().chain(termination)) {
+        let note = move |_| count.send_modify(|times| *times += 1);
+        std::thread::spawn(move || signals.forever().for_each(note));
+    }
     sender
 }

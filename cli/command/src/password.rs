@@ -3,7 +3,7 @@
 use crate::exit::Exit;
 use crate::input::decode;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 use zeroize::Zeroizing;
 
@@ -15,11 +15,13 @@ const BYTES_MAX: u64 = 16 << 10;
 /// # Errors
 /// The file cannot be read.
 pub fn read(flag: &str, path: &Path) -> Result<Zeroizing<String>, Exit> {
-    let mut line = Zeroizing::new(String::new());
     let read = File::open(path).and_then(|file| {
-        decode(Box::new(BufReader::new(file.take(BYTES_MAX))), None)?.0.read_line(&mut line)
+        match decode(Box::new(BufReader::new(file.take(BYTES_MAX))), None)?.0.read_line()? {
+            Some(line) if line.is_damaged => Err(io::Error::other("the text is not UTF-8")),
+            line => Ok(Zeroizing::new(line.map(|line| line.text).unwrap_or_default())),
+        }
     });
-    read.map_err(|error| Exit::Usage(format!("{flag} {}: {error}", path.display())))?;
+    let line = read.map_err(|error| Exit::Usage(format!("{flag} {}: {error}", path.display())))?;
     Ok(Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned()))
 }
 

@@ -1,7 +1,7 @@
 //! Brings the rows of a large file into the order of their keys, in large batches (I3).
 //!
 //! In an empty table, such batches have no stored key between their own. The servers then write
-//! each as a whole file (I1). The sort is stable, so the last line of a key still wins.
+//! each as a whole file (I1). The sort is stable, so the lines of one key keep their order.
 
 use crate::batches::{Batch, Batches, FileRow};
 use crate::columns::Columns;

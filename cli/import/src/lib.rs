@@ -1,16 +1,17 @@
 //! # The importer
 //!
-//! [`import`] loads a CSV, JSON, xlsx or Parquet file into a table, for `meridian import`,
-//! `meridian sql FILE` and the shell's `\copy`. A SQLite file gives several tables.
+//! [`import`] loads a CSV, JSON, xlsx or Parquet file into a table, for `meridian import`
+//! and `meridian sql FILE`. A SQLite file gives several tables. [`copy()`] gives the same rows to the
+//! shell's `COPY`, which is one transaction.
 //!
 //! ```text
 //!  file ─► cells ─ values ─► rows ─ batches, on a thread ─(bounded)─► write ─ in order ─► report
 //!            └─ create: names, types and a key     └─ key_order, for a large file and an empty table
 //! ```
 //!
-//! Each batch is one transaction, which writes only the rows that differ from the stored ones. An
-//! interrupted import can therefore be run again: rows that are already stored are skipped, so the
-//! import does not need to record its position. This needs the rows' keys to be in the file.
+//! Each batch is one transaction, which skips the rows that are stored already. An interrupted import
+//! can therefore be run again, and need not record its position. This needs the rows' keys to be in
+//! the file. A stored key with other values is an error, unless `--replace` is given.
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
@@ -19,6 +20,7 @@ extern crate command;
 
 mod batches;
 mod columns;
+mod copy;
 mod create;
 mod encoded;
 mod file;
@@ -39,6 +41,7 @@ mod values;
 mod write;
 
 pub use columns::column_names;
+pub use copy::copy;
 
 use batches::{Batch, FileRow};
 use clap::Args;
@@ -52,7 +55,7 @@ use load::{Feed, load};
 use options::Format;
 use sql::Database;
 use sql::FileTable;
-use sql::catalog::Table;
+use sql::catalog::{Catalog, Table};
 use sql::{Code, Error, Row, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -97,6 +100,9 @@ pub struct Loading {
     /// Give a column of the new table this type, for example `zip=STRING`. May be repeated.
     #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = options::typed)]
     types: Vec<(String, Type)>,
+    /// Overwrite a stored row that has the key of a row in the file, but other values.
+    #[arg(long)]
+    replace: bool,
     /// Write rejected rows to this file, unchanged, and continue.
     #[arg(long, value_name = "FILE")]
     rejects: Option<PathBuf>,
@@ -156,6 +162,12 @@ impl Options {
         self.loading.create
     }
 
+    /// Whether an option asks for more than [`copy()`] does.
+    pub fn needs_batches(&self) -> bool {
+        let Loading { create, replace, rejects, batch, report_batches, stats, .. } = &self.loading;
+        *create || *replace || rejects.is_some() || batch.is_some() || *report_batches || *stats
+    }
+
     /// Checks that the file exists, so that no universe is created for a mistyped name.
     ///
     /// # Errors
@@ -202,7 +214,7 @@ pub fn import<'a>(
 ) -> BoxFuture<'a, Result<(), Exit>> {
     Box::pin(async move {
         if !options.creates() {
-            load(database, options, open(database, options).await?, print).await?;
+            load(database, options, open(&*database.catalog().await, options)?, print).await?;
         } else if sqlite::is_database(&options.file) {
             sqlite::import(database, options, print).await?;
         } else {
@@ -295,7 +307,7 @@ pub async fn read_table(path: &str, headings: Headings) -> Result<Arc<dyn FileTa
     Ok(Arc::new(table))
 }
 
-/// Writes one batch of rows that need no conversion, as an import does. Each has values for the
+/// Writes one batch of rows that need no conversion, as `import --replace` does. Each has values for the
 /// first columns of the table. `is_sorted` says that the batch comes from a sorted file.
 ///
 /// # Errors
@@ -313,12 +325,13 @@ pub async fn write_converted(
     };
     let batch =
         Batch { rows: (1..).zip(rows).map(file_row).collect(), is_sorted, ..Batch::default() };
-    Writer::new(database.clone(), table, columns).write(batch, false).await.map(drop)
+    let mut writer = Writer::new(database.clone(), table, columns);
+    writer.replaces = true;
+    writer.write(batch, false).await.map(drop)
 }
 
 /// Opens the file for an existing table.
-async fn open(database: &Arc<Database>, options: &Options) -> Result<Feed, Exit> {
-    let catalog = database.catalog().await;
+fn open(catalog: &Catalog, options: &Options) -> Result<Feed, Exit> {
     let table = catalog.table(&options.table(catalog.dialect, false)).map_err(|error| {
         let hint = error.hint().map_or(String::new(), |hint| format!("{hint}; "));
         Exit::failed(format!(

@@ -100,7 +100,8 @@ pub async fn load(
     let mut rejects = loading.rejects.as_ref().map(create_rejects).transpose()?;
     let began = Instant::now();
     let mut report = Report::new(progress, rows, loading.report_batches);
-    let writer = Writer::new(database.clone(), table, columns.clone());
+    let mut writer = Writer::new(database.clone(), table, columns.clone());
+    writer.replaces = loading.replace;
     if let Some(rows) = rows.filter(|_| is_sorted) {
         report.sorted.get_or_init(|| rows);
     } else if !options.keeps_order() && !writer.needs_order() && is_empty(database, table).await? {

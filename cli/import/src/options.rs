@@ -91,13 +91,16 @@ pub struct ValueFormat {
     /// Choose what the strings of a JSON file are in a JSON column.
     #[arg(long, value_enum, value_name = "FORM")]
     pub json_strings: Option<JsonStrings>,
-    /// Truncate timestamps to whole microseconds.
+    /// Truncate timestamps to whole microseconds, and let floats round whole or tiny numbers.
     #[arg(long)]
     pub truncate: bool,
     /// Whether texts such as `NA` are NULL in columns other than STRING, and STRING takes
     /// arrays and objects.
     #[arg(skip)]
     pub is_for_new_table: bool,
+    /// Whether a FLOAT64 column also refuses a fraction that it would round.
+    #[arg(skip)]
+    pub keeps_digits: bool,
 }
 
 /// The quote character, or `None` if quotes are ordinary characters.

@@ -1,26 +1,68 @@
 //! Several files as one table: `FROM 'part-*.csv'`.
 
 use crate::create::Source;
+use glob::{MatchOptions, Pattern};
 use sql::{Field, Type};
-use std::collections::{BTreeSet, HashMap};
-use std::path::Path;
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+const WILDCARDS: [char; 3] = ['*', '?', '['];
+const TEXT: Type = Type::String(None);
 
 /// The files that a pattern matches, by name. Returns `None` for the name of one file.
 ///
 /// # Errors
 /// The pattern is invalid, or matches no file.
 pub fn paths(name: &str) -> Result<Option<Vec<String>>, String> {
-    if !name.contains(['*', '?', '[']) || Path::new(name).exists() {
+    if !name.contains(WILDCARDS) || Path::new(name).exists() {
         return Ok(None);
     }
-    let options =
-        glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
-    let mut paths = Vec::new();
-    for path in glob::glob_with(name, options).map_err(|error| format!("{name}: {error}"))? {
-        let path = path.map_err(|error| format!("{name}: {error}"))?;
-        paths.extend(path.is_file().then(|| path.to_string_lossy().into_owned()));
-    }
+    let found = matches(name).map_err(|error| format!("{name}: {error}"))?;
+    let files = found.iter().filter(|path| path.is_file());
+    let paths = Vec::from_iter(files.map(|path| path.to_string_lossy().into_owned()));
     if paths.is_empty() { Err(format!("{name}: no file matches")) } else { Ok(Some(paths)) }
+}
+
+/// Expands a pattern one part at a time. Links can lead to a file or folder in several ways, and
+/// only the first counts; `glob::glob` would follow a cycle until the system refuses.
+fn matches(pattern: &str) -> io::Result<Vec<PathBuf>> {
+    let options = MatchOptions { require_literal_leading_dot: true, ..MatchOptions::new() };
+    let mut found = vec![PathBuf::new()];
+    for part in Path::new(pattern).iter().map(OsStr::to_string_lossy) {
+        let is_deep = part == "**";
+        let names = Pattern::new(if is_deep { "*" } else { &part }).map_err(io::Error::other)?;
+        let (mut open, mut seen) = (VecDeque::from(std::mem::take(&mut found)), HashSet::new());
+        let mut is_new =
+            |path: &Path| here(path).canonicalize().is_ok_and(|real| seen.insert(real));
+        while let Some(folder) = open.pop_front() {
+            if !part.contains(WILDCARDS) {
+                found.push(folder.join(&*part));
+            } else if here(&folder).is_dir() && (!is_deep || is_new(&folder)) {
+                let entries = fs::read_dir(here(&folder))?.map(|entry| Ok(entry?.file_name()));
+                let mut entries = entries.collect::<io::Result<Vec<OsString>>>()?;
+                entries.retain(|name| names.matches_with(&name.to_string_lossy(), options));
+                entries.sort();
+                let inside = entries.iter().map(|name| folder.join(name));
+                if is_deep {
+                    open.extend(inside);
+                    found.push(folder);
+                } else {
+                    found.extend(inside.filter(|path| is_new(path)));
+                }
+            }
+        }
+    }
+    let mut seen = HashSet::new();
+    found.sort();
+    found.retain(|path| path.canonicalize().is_ok_and(|real| seen.insert(real)));
+    Ok(found)
+}
+
+/// The system does not take an empty path for the current folder.
+fn here(path: &Path) -> PathBuf {
+    Path::new(".").join(path)
 }
 
 /// The columns of all files, each with a type that holds the values of all.
@@ -73,6 +115,8 @@ fn widen((known, known_type): &mut (Source, Type), other: &Source, other_type: T
         }
         (_, Some(more)) if more.is_blank() => {}
         (Some(guess), _) if guess.is_blank() => (known.guess, *known_type) = (None, other_type),
+        (Some(guess), _) if guess.has_percents() => (known.guess, *known_type) = (None, TEXT),
+        (_, Some(more)) if more.has_percents() => *known_type = TEXT,
         _ => (known.guess, *known_type) = (None, wider(*known_type, other_type)),
     }
 }
@@ -85,6 +129,6 @@ fn wider(one: Type, other: Type) -> Type {
         (Int64, Numeric) | (Numeric, Int64) => Numeric,
         (Int64 | Numeric | Float32 | Float64, Int64 | Numeric | Float32 | Float64) => Float64,
         (Date | Timestamp, Date | Timestamp) => Timestamp,
-        _ => Type::String(None),
+        _ => TEXT,
     }
 }

@@ -1,7 +1,8 @@
 //! Writes several batches concurrently, and reports them in file order.
 //!
-//! Unless the rows are sorted, the reported ones are a prefix of the file. If several lines have the same key, the last
-//! one must win, so a batch waits for any running batch that writes one of its keys.
+//! Unless the rows are sorted, the reported ones are a prefix of the file.
+//! Lines with the same key must be
+//! written in their order, so a batch waits for any running batch that writes one of its keys.
 
 use crate::batches::{Batch, Batches, FileRow, hash_of};
 use crate::file::rows::{ReadError, RejectedRow};
@@ -23,7 +24,7 @@ const BATCHES_AT_ONCE: usize = 6;
 /// The same for sorted batches, which are larger.
 const SORTED_AT_ONCE: usize = 3;
 /// Interval between two drawings of the progress bar.
-const DRAW_EVERY: Duration = Duration::from_millis(200);
+pub const DRAW_EVERY: Duration = Duration::from_millis(200);
 /// Interval between progress messages if standard error is not a terminal.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 

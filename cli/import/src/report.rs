@@ -66,7 +66,7 @@ impl Repeats {
             0 => String::new(),
             _ => {
                 format!(
-                    ", of which {at_least}{count} replaced an earlier line of the file (first: {first}),"
+                    ", of which {at_least}{count} had the key of an earlier line (first: {first}),"
                 )
             }
         }
@@ -195,7 +195,7 @@ mod tests {
         for (line, key) in [(2, 7), (3, 8), (5, 7), (4, 7)] {
             repeats.note(key, line, || format!("line {line}, id {key}"));
         }
-        let expected = ", of which 2 replaced an earlier line of the file (first: line 4, id 7),";
+        let expected = ", of which 2 had the key of an earlier line (first: line 4, id 7),";
         assert_eq!(repeats.remark(), expected);
         assert_eq!(Repeats::default().remark(), "");
     }

@@ -76,7 +76,9 @@ impl Table {
         types: Vec<(String, Type)>,
         headings: &Headings,
     ) -> Result<Vec<String>, ReadError> {
-        let design = design(path, Request { types, keeps_rows: true, ..Request::default() })?;
+        let mut request = Request { keeps_rows: true, ..Request::default() };
+        request.format.value_format.keeps_digits = !types.is_empty();
+        let design = design(path, Request { types, ..request })?;
         design.sources.iter().for_each(|source| headings.add(&source.heading, &source.name));
         if self.columns.is_empty() {
             self.columns = fields(&design).collect();

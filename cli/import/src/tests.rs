@@ -255,7 +255,8 @@ fn numbers(line: &str, data_type: &str, cells: &str) -> String {
 fn a_column_of_whole_numbers_has_one_notation() {
     for (line, cells, expected) in [
         ("", "0,125;3", "?;3"),
-        ("", "1,234;10,000", "1234;10000"),
+        ("", "1,234;10,000", "?;?"), // the file has semicolons
+        ("", "1,234;1,000,000", "1234;1000000"),
         ("", "1,250;4;2,5", "?;4;?"),
         ("", "1.250;1.000.125", "1250;1000125"),
         ("", "1.000;7", "?;7"),
@@ -377,7 +378,7 @@ fn a_line_with_a_hash_is_a_comment_only_if_it_has_other_cells() {
     let long = format!("{}id,name\n1,Ada\n", "# a, b, c; d\n".repeat(50));
     for (file, expected, remark) in [
         ("# v2\nid,name\n1,Ada\n# restart\n", &["1|Ada"][..], "line 1 and 1 more: skipped as a c"),
-        ("id,name\n#a,b,c\n1,Ada\n", &["1|Ada"], "line 2: skipped as a comment"),
+        ("id,name\n#a b c\n1,Ada\n", &["1|Ada"], "line 2: skipped as a comment"),
         (&long, &["1|Ada"], "line 1 and 49 more: skipped as a comment"),
         ("name,id\n#1,7\n", &["7|#1"], ""),
         ("# id,name\n1,Ada\n", &["1|Ada"], ""),

@@ -68,6 +68,8 @@ pub struct Writer {
     has_hidden_conflicts: bool,
     /// Whether the batch that this clone writes is sorted.
     is_sorted: bool,
+    /// Whether a row may overwrite a stored one that has other values.
+    pub replaces: bool,
 }
 
 impl Writer {
@@ -85,6 +87,7 @@ impl Writer {
                 || columns.key.iter().any(is_computed)
                 || table.is_temporary(),
             is_sorted: false,
+            replaces: false,
             columns,
         }
     }
@@ -198,16 +201,11 @@ impl Writer {
     }
 
     /// Inserts rows without reading first. Fails if any of the keys already exists.
-    async fn insert<'r>(&self, rows: &'r [FileRow]) -> Result<Counts, Error> {
+    async fn insert(&self, rows: &[FileRow]) -> Result<Counts, Error> {
         let insert = |txn: Transaction| async move {
             txn.inner().assume_new_keys();
-            let runs = rows.chunk_by(|a, b| a.matched.written == b.matched.written);
-            let run = |run: &'r [FileRow]| NewRows {
-                columns: self.names(&run[0]).map(str::to_owned).collect(),
-                rows: run.iter().map(|row| &row.values).collect(),
-                is_sorted: self.is_sorted && run.len() == rows.len(),
-            };
-            txn.insert_rows(&self.columns.table, &runs.map(run).collect::<Vec<_>>()).await
+            let runs = new_rows(rows, &self.columns, self.is_sorted);
+            txn.insert_rows(&self.columns.table, &runs).await
         };
         self.database.run(insert).await?;
         Ok(Counts { inserted: rows.len() as u64, ..Counts::default() })
@@ -221,12 +219,8 @@ impl Writer {
         Ok(Counts { inserted: batch.rows.len() as u64, ..Counts::default() })
     }
 
-    fn names(&self, row: &FileRow) -> impl Iterator<Item = &str> {
-        row.matched.written.iter().map(|column| &self.columns.targets[*column].name[..])
-    }
-
     fn mutation(&self, kind: MutationKind, row: &FileRow) -> Mutation {
-        let names: Vec<&str> = self.names(row).collect();
+        let names: Vec<&str> = names(row, &self.columns).collect();
         Mutation::new(kind, &self.columns.table, &names, row.values.clone())
     }
 
@@ -252,6 +246,12 @@ impl Writer {
     ) -> Result<Counts, Error> {
         let values: Vec<&[Value]> = keys.iter().map(|key| &key[..]).collect();
         let stored = txn.read_to_change(&self.columns.table, &values).await?;
+        let table = txn.catalog().find(&self.columns.table);
+        // The table may round, trim or respell a value.
+        let is_stored_as = |column: usize, value: &Value, stored: &Value| {
+            let fitted = || table?.columns()[column].fit(value.clone()).ok();
+            value == stored || fitted().as_ref() == Some(stored)
+        };
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
         // If two rows in the batch have the same key, the later row is compared with the earlier
@@ -259,12 +259,14 @@ impl Writer {
         let mut earlier: BTreeMap<u64, &FileRow> = BTreeMap::new();
         for ((row, key), stored) in rows.iter().zip(keys).zip(stored) {
             let columns = &row.matched.written;
-            let is_same = match earlier.insert(hash_of(key), row) {
+            let before = earlier.insert(hash_of(key), row);
+            let is_same = match before {
                 Some(before) => {
                     Some(before.matched.written == *columns && before.values == row.values)
                 }
                 None => stored.map(|stored| {
-                    columns.iter().zip(&row.values).all(|(column, value)| stored[*column] == *value)
+                    let mut cells = columns.iter().zip(&row.values);
+                    cells.all(|(column, value)| is_stored_as(*column, value, &stored[*column]))
                 }),
             };
             let kind = match is_same {
@@ -272,9 +274,15 @@ impl Writer {
                     counts.inserted += 1;
                     MutationKind::Insert
                 }
+                Some(false) if !self.replaces => return Err(self.conflict(row, key, before)),
                 Some(false) => {
                     counts.replaced += 1;
-                    MutationKind::Update
+                    // An update must name the key, which the row may leave to the table.
+                    if row.key.is_some() {
+                        MutationKind::Update
+                    } else {
+                        MutationKind::InsertOrUpdate
+                    }
                 }
                 Some(true) => {
                     counts.unchanged += 1;
@@ -285,6 +293,15 @@ impl Writer {
         }
         txn.buffer_all(&changes).await?;
         Ok(counts)
+    }
+
+    /// The error for a row whose key belongs to other values, stored or on an `earlier` line.
+    fn conflict(&self, row: &FileRow, key: &[Value], earlier: Option<&FileRow>) -> Error {
+        let owner =
+            earlier.map_or("a stored row".into(), |earlier| format!("line {}", earlier.line));
+        let row = self.describe_row(row.line, key);
+        Error::new(Code::AlreadyExists, format!("{row}: {owner} has this key, with other values"))
+            .with_hint("--replace overwrites such rows; to keep both, the table needs another key")
     }
 
     /// Writes rows whose keys the table supplies. A default or an expression can repeat a key.
@@ -298,14 +315,31 @@ impl Writer {
                 (Ok(()), _) => counts.inserted += part.len() as u64,
                 (Err(error), _) if error.code() != Code::AlreadyExists => return Err(error),
                 (Err(_), [row]) => {
-                    txn.buffer_all(&[self.mutation(MutationKind::InsertOrUpdate, row)]).await?;
-                    counts.replaced += 1;
+                    let catalog = txn.catalog();
+                    let (table, values) = (catalog.table(&self.columns.table)?, row.values.clone());
+                    let key =
+                        txn.writer(catalog).key_for(table, &row.matched.written, values).await?;
+                    counts.add(self.compare(txn, &[&key], part).await?);
                 }
                 (Err(_), _) => parts.extend(part.chunks(1).rev()),
             }
         }
         Ok(counts)
     }
+}
+
+fn names<'c>(row: &FileRow, columns: &'c Columns) -> impl Iterator<Item = &'c str> {
+    row.matched.written.iter().map(|column| &columns.targets[*column].name[..])
+}
+
+/// Groups adjacent rows that have values for the same columns.
+pub fn new_rows<'r>(rows: &'r [FileRow], columns: &Columns, is_sorted: bool) -> Vec<NewRows<'r>> {
+    let run = |run: &'r [FileRow]| NewRows {
+        columns: names(&run[0], columns).map(str::to_owned).collect(),
+        rows: run.iter().map(|row| &row.values).collect(),
+        is_sorted: is_sorted && run.len() == rows.len(),
+    };
+    rows.chunk_by(|a, b| a.matched.written == b.matched.written).map(run).collect()
 }
 
 /// Whether retrying the write may succeed.

@@ -85,7 +85,12 @@ impl Cast<'_> {
             let chain = Chain::open(store.clone(), &folder)?;
             let catalog =
                 chain.rows_in(&store::rows_range(database.prefix())).collect::<Result<_, _>>()?;
-            let saved = SavedDatabase { prefix: database.prefix(), catalog, at };
+            let saved = SavedDatabase {
+                prefix: database.prefix(),
+                catalog,
+                at,
+                settings: Default::default(),
+            };
             let rows: Vec<_> = chain.rows_in(&saved.range()).collect::<Result<_, _>>()?;
             let name = self.archive.new_name();
             database.databases().restore(&saved, rows.into_iter().map(Ok), &name, &|_| {}).await?;

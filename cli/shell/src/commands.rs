@@ -329,8 +329,12 @@ impl Shell {
     ) -> Result<(), ShellError> {
         let file = open(path, Replacement::of).map_err(ShellError::command)?;
         settings.set_output(Some(file.draft.clone()));
-        self.statement_with(statement, settings).await?;
-        Ok(block_in_place(|| file.complete())?)
+        // A file that cannot be written is an error of the statement, and the prompt goes on.
+        let unwritten = |error| ShellError::command(format!("{}: {error}", unquoted(path)));
+        match self.statement_with(statement, settings).await {
+            Err(ShellError::Output(error)) => Err(unwritten(error)),
+            written => written.and_then(|()| block_in_place(|| file.complete()).map_err(unwritten)),
+        }
     }
 
     async fn watch(
@@ -365,7 +369,10 @@ impl Shell {
                 self.session.database().watch(unquoted(stream)).start().await.map_err(failed)?;
             eprintln!("waiting for changes; Ctrl-C stops");
             while let Some(batch) = watch.next().await.map_err(failed)? {
-                command::output::changes::write(&mut io::BufWriter::new(io::stdout()), &batch)?;
+                command::output::changes::write(
+                    &mut io::BufWriter::new(command::output::stdout()),
+                    &batch,
+                )?;
             }
             Ok(())
         };

@@ -50,6 +50,7 @@ use screen::Screen;
 pub use script::Piece;
 use settings::Settings;
 use sql::Database;
+use sql::catalog::Catalog;
 use sql::{Command, Error, MoveWatcher, Position, ResultSet, Session, timestamp_text};
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -79,6 +80,8 @@ pub struct Shell {
     is_paging: Arc<AtomicBool>,
     /// The nesting depth of scripts started with `\i`.
     depth: u32,
+    /// The tables that a script must not change. See [`keep_files_unchanged`](Self::keep_files_unchanged).
+    of_files: Option<(Arc<Database>, Arc<Catalog>)>,
 }
 
 /// What the caller does after a [`Piece`] (a statement or shell command) has run.
@@ -140,12 +143,31 @@ impl Shell {
             is_prompt: false,
             is_paging: Arc::default(),
             depth: 0,
+            of_files: None,
         }
     }
 
     /// Chooses the dialect of the format `insert`. `None` stands for that of the database.
     pub fn set_insert_dialect(&mut self, dialect: Option<sql::catalog::Dialect>) {
         self.settings.set_dialect(dialect);
+    }
+
+    /// Refuses changes of the tables that exist now. They hold copies of files, and a user could
+    /// believe that a change reaches the file.
+    pub async fn keep_files_unchanged(&mut self) {
+        self.of_files = Some((self.database.clone(), self.database.catalog().await));
+    }
+
+    /// Checks that a table may be changed.
+    fn check_loaded(&self, table: &str) -> Result<(), ShellError> {
+        let Some((database, loaded)) = &self.of_files else { return Ok(()) };
+        if database.name() != self.database.name() || loaded.find(table).is_none() {
+            return Ok(());
+        }
+        Err(ShellError::command(format!(
+            "a change of {table} would not reach its file; keep the tables with --data DIR, or \
+             allow a change that ends with this command with --temporary"
+        )))
     }
 
     /// Executes a statement or shell command, and prints its result.
@@ -227,6 +249,12 @@ impl Shell {
 
     /// Like [`statement`](Self::statement), but uses `settings` instead of the shell's own.
     async fn statement_with(&mut self, sql: &str, settings: Settings) -> Result<(), ShellError> {
+        if self.of_files.is_some()
+            && let Ok(parsed) = self.database.parse(sql)
+            && let Some(table) = parsed.altered_table()
+        {
+            self.check_loaded(table)?;
+        }
         let judge = self.judge(sql);
         let result = self.run_judged(sql, settings.clone(), judge.clone()).await;
         if result.is_ok() || !judge.take_question() {
@@ -354,7 +382,7 @@ async fn stopped(work: JoinHandle<impl Sized>) {
     eprintln!("stopping; Ctrl-C again ends the program at once");
     tokio::select! {
         _ = work => {}
-        () = ctrl_c() => std::process::exit(130),
+        () = ctrl_c() => command::temporary::exit(130),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::progress::QueryProgress;
 use super::settings::Settings;
+use command::output::Inert;
 use std::env;
 use std::fs::File;
 use std::io::{self, BufWriter, Stdout, Write};
@@ -22,6 +23,8 @@ pub struct Screen {
     progress: Option<QueryProgress>,
     /// Whether a pager is running. If so, the shell ignores Ctrl-C, because the pager handles it.
     is_paging: Arc<AtomicBool>,
+    /// Whether the target leads to a terminal.
+    is_shown: bool,
 }
 
 enum Target {
@@ -56,7 +59,7 @@ impl Screen {
             }
             (None, None) => Target::Terminal(BufWriter::new(io::stdout())),
         };
-        Screen { target, progress, is_paging }
+        Screen { target, progress, is_paging, is_shown: settings.is_shown() }
     }
 
     /// Whether the user has quit the pager, in which case no more rows are needed.
@@ -102,7 +105,7 @@ impl Screen {
             }
             None => self.target = Target::Terminal(BufWriter::new(io::stdout())),
         }
-        self.write_all(text)
+        Unescaped(self).write_all(text)
     }
 }
 
@@ -116,9 +119,22 @@ impl Drop for Screen {
 
 impl Write for Screen {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut self.target {
+        let is_shown = self.is_shown;
+        Inert::new(Unescaped(self), is_shown).write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Unescaped(self).flush()
+    }
+}
+
+struct Unescaped<'s>(&'s mut Screen);
+
+impl Write for Unescaped<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.0.target {
             Target::Terminal(out) => {
-                self.progress = None;
+                self.0.progress = None;
                 out.write(bytes)
             }
             Target::File(out) => out.write(bytes),
@@ -128,9 +144,9 @@ impl Write for Screen {
                 match lines_left.checked_sub(lines) {
                     Some(left) => *lines_left = left,
                     None => {
-                        self.progress = None;
+                        self.0.progress = None;
                         let text = std::mem::take(text);
-                        self.page(&text)?;
+                        self.0.page(&text)?;
                     }
                 }
                 Ok(bytes.len())
@@ -138,7 +154,7 @@ impl Write for Screen {
             Target::Pager { lines, .. } => {
                 let written = block_in_place(|| lines.write(bytes));
                 if written.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe) {
-                    self.finish()?;
+                    self.0.finish()?;
                 }
                 written
             }
@@ -147,7 +163,7 @@ impl Write for Screen {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        match &mut self.target {
+        match &mut self.0.target {
             Target::Terminal(out) => out.flush(),
             Target::File(out) => out.flush(),
             Target::Held { .. } | Target::Pager { .. } | Target::Closed => Ok(()),

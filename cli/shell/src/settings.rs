@@ -59,7 +59,7 @@ impl Settings {
     /// The result is binary, and the output is a terminal or has a result already.
     pub fn claim_output(&self) -> Result<(), &'static str> {
         if self.format().is_binary()
-            && (self.is_watched() || self.has_binary.swap(true, Ordering::Relaxed))
+            && (self.is_shown() || self.has_binary.swap(true, Ordering::Relaxed))
         {
             return Err(
                 "each result in Parquet or xlsx needs a file of its own\nHint: redirect the output of one query, or write \\copy (QUERY) to FILE",
@@ -90,6 +90,17 @@ impl Settings {
     /// `(2 rows, 1.5 ms)`.
     pub fn is_watched(&self) -> bool {
         self.output.is_none() && io::stdout().is_terminal()
+    }
+
+    /// Whether the output goes to a terminal, perhaps by a name such as `/dev/tty`.
+    pub fn is_shown(&self) -> bool {
+        self.output.as_ref().map_or_else(|| io::stdout().is_terminal(), |file| file.is_terminal())
+    }
+
+    /// Refuses formulas, if the format is one that a spreadsheet opens.
+    pub fn refuse_formulas(&mut self) {
+        self.style.refuses_formulas =
+            matches!(self.format(), RowFormat::Csv | RowFormat::Tsv | RowFormat::Xlsx);
     }
 
     /// Sets the row format, for `\format FORMAT [TABLE [DIALECT]]`.

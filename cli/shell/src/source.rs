@@ -3,7 +3,7 @@
 use super::script::{Piece, Splitter};
 use super::{Next, Shell, ShellError};
 use command::exit::Exit;
-use command::input::{Lines, decode};
+use command::input::decode;
 use command::interrupt::ctrl_c;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -66,7 +66,7 @@ impl Script {
 /// first line ends without a CR, any later one is data.
 fn send_lines(reader: Box<dyn BufRead + Send>, sender: &mpsc::Sender<io::Result<String>>) {
     let mut lines = match decode(reader, None) {
-        Ok((text, _)) => Lines::new(text),
+        Ok((lines, _)) => lines,
         Err(error) => return drop(sender.blocking_send(Err(error))),
     };
     let mut keeps_cr = None;

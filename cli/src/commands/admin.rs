@@ -24,6 +24,7 @@ use client::Universe;
 use command::clock::Clocks;
 use command::data::{check_exists, refused};
 use command::exit::Exit;
+use command::output::stdout;
 use command::target::Target;
 use connection::{Connect, ConnectOr};
 use futures::FutureExt;
@@ -31,7 +32,7 @@ use node::status::cluster_state::ClusterState;
 use node::status::gather::{self, collect};
 use node::status::warnings;
 use proto::{GroupId, NodeId};
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::PathBuf;
 
 /// The subcommands of `meridian admin`.
@@ -328,7 +329,7 @@ async fn raise_level(cluster: &Connect) -> Result<(), Exit> {
     gather::Control::order(&connection, proto::control::ControlRequest::Raise(level))
         .await
         .map_err(Exit::failed)?;
-    Ok(writeln!(io::stdout(), "the universe has level {level}")?)
+    Ok(writeln!(stdout(), "the universe has level {level}")?)
 }
 
 /// Connects, and gathers all that the status shows.
@@ -343,7 +344,7 @@ async fn connect_for_status(cluster: &Connect) -> Result<(Connection, ClusterSta
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
     let (_, cluster) = connect_for_status(&arguments.cluster).await?;
-    let mut out = io::stdout();
+    let mut out = stdout();
     if arguments.json {
         writeln!(out, "{}", status::object(&cluster))?;
     } else {
@@ -355,7 +356,7 @@ async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
 
 async fn show_nodes(arguments: NodesArguments) -> Result<(), Exit> {
     let (_, cluster) = connect(&arguments.cluster).await?;
-    let mut out = io::stdout();
+    let mut out = stdout();
     if !arguments.json {
         return Ok(nodes::print(&mut out, &cluster)?);
     }
@@ -366,7 +367,7 @@ async fn show_nodes(arguments: NodesArguments) -> Result<(), Exit> {
 }
 
 async fn show_groups(arguments: GroupsArguments) -> Result<(), Exit> {
-    let mut out = io::stdout();
+    let mut out = stdout();
     if let Some(cluster) = arguments.cluster.cluster() {
         let (_, state) = connect(&cluster).await?;
         if !arguments.json {
@@ -419,7 +420,7 @@ async fn show_group(arguments: GroupArguments) -> Result<(), Exit> {
         }
         None => None,
     };
-    let mut out = io::stdout();
+    let mut out = stdout();
     if arguments.json {
         let mut object = groups::object_one(&cluster, &group, &safe);
         if let Some(locks) = locks {

@@ -10,6 +10,7 @@ use command::interrupt;
 use command::names::in_catalog;
 use command::output::plural;
 use command::output::progress::ProgressDisplay;
+use command::output::stdout;
 use command::output::{Heading, Printer, RowFormat, Style};
 use command::private_files::{self, Replacement};
 use command::target::{DatabaseChoice, Opened, Target};
@@ -17,7 +18,7 @@ use indicatif::HumanCount;
 use snapshot::KeptSnapshot;
 use sql::catalog::{Dialect, Table};
 use sql::timestamp_text;
-use sql::{Broken, Dump};
+use sql::{Broken, Dump, SettingsDump};
 use sql::{Database, Error};
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -28,8 +29,8 @@ const AFTER_HELP: &str = "\
 The statements are written to standard output. Run them with `meridian sql -f` on an empty database.
 All rows are those of one timestamp. Reads and writes continue meanwhile.
 
-A dump has the tables, rows and indexes of one database. Placements and the settings of the universe
-are not in it. To copy a universe, or to save changes only, use `meridian backup`.
+A dump has the schema, the rows, the placements and the retention of one database. To copy a universe,
+or to save changes only, use `meridian backup`.
 
 Examples:
   meridian dump --data ./universe > dump.sql
@@ -52,6 +53,9 @@ pub struct Arguments {
     /// Write only the rows.
     #[arg(long, conflicts_with = "schema_only")]
     data_only: bool,
+    /// Leave out the placements, for a universe that lacks their zones.
+    #[arg(long)]
+    without_placements: bool,
     /// Write only this table with its indexes; may be repeated.
     #[arg(long, value_name = "NAME")]
     table: Vec<String>,
@@ -94,14 +98,26 @@ async fn write(
     let mut dump = database.dump(&snapshot.reads).await.map_err(failed)?;
     let tables = chosen(&dump, &arguments.table)?;
     let has_schema = !arguments.data_only;
-    let (broken, [before_rows, after_rows]) = match (has_schema, arguments.table.is_empty()) {
+    let (broken, [mut before_rows, mut after_rows]) = match (has_schema, arguments.table.is_empty())
+    {
         (true, true) => (dump.take_broken(), dump.of_database()),
         (true, false) => (Vec::new(), dump.of_tables(&tables)),
         (false, _) => Default::default(),
     };
+    if has_schema {
+        let settings = database.settings(&snapshot.reads).await.map_err(failed)?;
+        let settings = SettingsDump { catalog: &dump.catalog, settings };
+        let ids = Vec::from_iter(tables.iter().map(|table| table.id()));
+        let only = (!arguments.table.is_empty()).then_some(&ids[..]);
+        if !arguments.without_placements {
+            before_rows.extend(settings.placements(only).map_err(failed)?);
+        }
+        // This comes last, because only an administrator may run it.
+        after_rows.extend(settings.retention().filter(|_| only.is_none()));
+    }
     let mut schema = None;
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
-        None => Box::new(io::stdout()),
+        None => Box::new(stdout()),
         Some(folder) => {
             private_files::create_folder(folder).map_err(|error| unwritable(folder, &error))?;
             if has_schema {

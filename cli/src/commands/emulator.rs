@@ -16,7 +16,6 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::{env, fs, future, io};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 
 pub const AFTER_HELP: &str = "\
 Programs connect to it without a change:
@@ -70,6 +69,9 @@ pub struct Arguments {
     /// Also serve psql and the drivers of PostgreSQL on this address.
     #[arg(long, value_name = "HOST:PORT")]
     pg_listen: Option<String>,
+    /// Let --pg-listen have an address that other hosts reach, although it asks for no password.
+    #[arg(long, requires = "pg_listen")]
+    insecure: bool,
     /// The default isolation level at --pg-listen, such as read-committed.
     #[arg(long, value_name = "LEVEL", requires = "pg_listen", value_parser = sql::postgres::isolation_level)]
     pg_isolation: Option<String>,
@@ -141,9 +143,7 @@ struct GoogleFlags {
 /// # Errors
 /// The port is taken, the universe cannot be opened, or a database cannot be created.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    interrupt::install_handler();
-    let mut terminated = signal(SignalKind::terminate())
-        .map_err(|error| Exit::failed(format!("cannot handle signals: {error}")))?;
+    interrupt::install_handler_with_termination();
     let schema = match &arguments.schema {
         Some(file) => fs::read_to_string(file)
             .map_err(|error| Exit::Usage(format!("--schema {}: {error}", file.display())))?,
@@ -209,16 +209,21 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
         let open = Postgres::open(
             address,
-            (Security::Plaintext, true),
+            (Security::Plaintext, arguments.insecure),
             databases,
             guard,
             &threads,
             limit.clone(),
         );
         let open = tokio::select! {
-            open = open => open.map_err(Exit::failed)?,
+            open = open => open.map_err(|error| match error {
+                node::Error::PostgresExposed(_) => Exit::Usage(format!(
+                    "--pg-listen {address}: other hosts could read and change all data without a \
+                     password; listen on localhost, or pass --insecure"
+                )),
+                other => Exit::failed(other),
+            })?,
             () = interrupt::ctrl_c() => return Ok(()),
-            _ = terminated.recv() => return Ok(()),
         };
         eprintln!("meridian: PostgreSQL's protocol on {}", open.address);
         postgres = open.serving;
@@ -231,12 +236,6 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     writeln!(out, "Cloud Spanner emulator running.")?;
     pages.console.iter().try_for_each(|link| writeln!(out, "console: {link}"))?;
     out.flush()?;
-    let stop = async {
-        tokio::select! {
-            () = interrupt::ctrl_c() => {}
-            _ = terminated.recv() => {}
-        }
-    };
     let serve = |listener| {
         serve_spanner_api(
             gateway.clone(),
@@ -258,7 +257,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         served = postgres => served.map_err(Exit::failed),
         served = pages.serving => served.map_err(Exit::failed),
         never = backup::served::serve(backups, &universe) => match never {},
-        () = stop => Ok(()),
+        () = interrupt::ctrl_c() => Ok(()),
     };
     universe.close();
     served

@@ -18,10 +18,10 @@ A column may have any notation that its cells make clear: 3.0 is an INT64, `yes`
 An invalid or ambiguous cell stops the import; the message names the line, the column and the option
 to use. With --rejects, such rows are written to a file, and the import continues.
 
-Each batch is one transaction that inserts rows, or replaces rows with the same key. After an error,
-an interrupt or a power cut, run the same command again: it continues, and does not write rows again
-that are already stored, if the file has their keys. Of several lines with the same key, the last
-one is valid.
+Each batch is one transaction. After an error, an interrupt or a power cut, run the same command
+again: it skips the rows that are already stored, if the file has their keys. A key that is stored
+with other values stops the import. With --replace, the row is overwritten instead, and of several
+lines with the same key, the last one is valid.
 
 Examples:
   meridian import --data ./universe --create airlines.csv

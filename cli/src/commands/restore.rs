@@ -43,8 +43,9 @@ columns and the primary key, but no indexes, defaults or constraints.
 --at needs a backup with --history, or the target of a schedule. `meridian check backup` prints the
 times that can be restored.
 
-Placement options and version_retention_period are not restored: set them again in SQL. Row deletion
-policies are switched off, and the command prints the statements that add them again.
+Placements and version_retention_period are restored. A universe that lacks the zones of a placement
+is refused, unless you add --without-placements. Row deletion policies are switched off, and the
+command prints the statements that add them again.
 
 An incremental backup needs all backups that it is based on. They are searched at their former paths
 and beside the backup.
@@ -85,6 +86,9 @@ pub struct Arguments {
     /// Let a cluster without users have the data of a universe that had some.
     #[arg(long, conflicts_with = "with_users")]
     without_users: bool,
+    /// Leave out the placements, so that the rows may go to any zone.
+    #[arg(long)]
+    without_placements: bool,
     /// Keep the row deletion policies. They delete at once the rows that have expired since the backup.
     #[arg(long, conflicts_with = "table")]
     keep_deletion_policies: bool,
@@ -99,7 +103,10 @@ pub struct Arguments {
 /// This backup cannot be restored into this universe. The message includes a hint.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let (store, from) = (arguments.encryption.store()?, arguments.from.checked()?);
-    let backup = open_at(&store, from, wanted_time(&arguments).await?).map_err(refused)?;
+    let mut backup = open_at(&store, from, wanted_time(&arguments).await?).map_err(refused)?;
+    if arguments.without_placements {
+        backup.forget_placements();
+    }
     let name = arguments.database.as_deref().or(arguments.table.as_ref().map(|_| "main"));
     let chosen = name.map(|name| Chosen::find(&backup, name));
     let chosen = chosen.transpose()?;
@@ -230,9 +237,10 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
     let seconds = began.elapsed().as_secs_f64();
     println!("restored {rows} rows and index entries, as of {at}, in {seconds:.1} s");
     for (prefix, catalog) in backup.catalogs(&catalog).0 {
-        let saved = SavedDatabase { prefix: Prefix::of(&prefix), catalog, at: about.timestamp };
+        let (prefix, settings) = (Prefix::of(&prefix), Default::default());
+        let saved = SavedDatabase { prefix, catalog, at: about.timestamp, settings };
         let Some(name) = saved.name().map_err(failed)? else { continue };
-        place_leaders(&client, &saved).await.map_err(failed)?;
+        place_leaders(&client, &saved, prefix).await.map_err(failed)?;
         if !keeps_policies {
             note_policies(&saved, &name);
         }
@@ -242,14 +250,18 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
 
 /// Applies the `default_leader` of a restored database. Placement reads it from the root group,
 /// which is not in a backup.
-async fn place_leaders(client: &Client, saved: &SavedDatabase) -> Result<(), sql::Error> {
+async fn place_leaders(
+    client: &Client,
+    saved: &SavedDatabase,
+    to: Prefix,
+) -> Result<(), sql::Error> {
     // A salvaged catalog can be invalid.
     let options = saved.tables().map(|catalog| catalog.objects.database_options());
     let options = options.unwrap_or_default();
     let found = options.iter().find(|(name, _)| name == sql::DEFAULT_LEADER);
     let Some((_, zone)) = found else { return Ok(()) };
     let place = |txn: ReadWrite| async move {
-        txn.set_leader_zone(saved.prefix.as_bytes(), Some(zone.as_str()));
+        txn.set_leader_zone(to.as_bytes(), Some(zone.as_str()));
         Ok::<(), sql::Error>(())
     };
     client.run(place).await.map(drop)

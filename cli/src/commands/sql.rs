@@ -27,7 +27,7 @@ it into later statements, in quotes too.
 Formats: `table` aligns columns; `csv` has a header line, an empty cell for NULL, and \"\" for an
 empty string; `spreadsheet` is CSV in which no text is read as a formula; `json` prints one object
 per row, each on its own line; `markdown` prints a table, and `insert` INSERT statements;
-`tsv` is `spreadsheet` with tabs; `parquet` and `xlsx` write a file for one query.
+`tsv` is `csv` with tabs; `parquet` and `xlsx` write a file for one query.
 
 Examples:
   meridian sql                                       a prompt on a temporary universe
@@ -74,7 +74,8 @@ pub struct Arguments {
     #[arg(long = "query-disk-mib", value_name = "MIB", default_value = "16384", value_parser = query_disk)]
     query_disk_bytes: usize,
     /// Load these files first, each into a new table with its name and the order of its rows.
-    /// Without --data or --connect, the universe is temporary.
+    /// Without --data or --connect, the universe is temporary, and a script needs --temporary to
+    /// change these tables.
     #[arg(value_name = "DATA_FILE")]
     tables: Vec<PathBuf>,
     #[command(flatten, next_help_heading = "Loading a DATA_FILE")]
@@ -187,6 +188,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     }
     let mut shell = Shell::new(database, ClockView::of(&opened), format);
     shell.headings = headings;
+    if folder.is_some() && !temporary && !is_prompt {
+        shell.keep_files_unchanged().await;
+    }
     shell.set_insert_dialect(arguments.insert_dialect);
     let mut ended = Ok(());
     if is_prompt {

@@ -6,7 +6,6 @@ use command::interrupt;
 use std::io::{self, ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use tokio::signal::unix::{SignalKind, signal};
 use truetime::daemon::MasterKind;
 use truetime::key::Key;
 use truetime::providers::{Master, MasterConfig, MasterFaults, new_key_file, read_key_file};
@@ -93,9 +92,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     }
     let config = config(&arguments)?;
     let has_public_key = config.key.is_public();
-    interrupt::install_handler();
-    let mut terminated = signal(SignalKind::terminate())
-        .map_err(|error| Exit::failed(format!("cannot handle signals: {error}")))?;
+    interrupt::install_handler_with_termination();
     let master = Master::start(config)
         .map_err(|error| Exit::failed(format!("cannot listen on {}: {error}", arguments.listen)))?;
     let mut out = io::stdout();
@@ -107,10 +104,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
              a time master"
         );
     }
-    tokio::select! {
-        () = interrupt::ctrl_c() => {}
-        _ = terminated.recv() => {}
-    }
+    interrupt::ctrl_c().await;
     eprintln!("{}", master.stop());
     Ok(())
 }

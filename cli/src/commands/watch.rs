@@ -6,9 +6,10 @@ use client::Timestamp;
 use command::exit::Exit;
 use command::interrupt;
 use command::output::changes;
+use command::output::stdout;
 use command::target::{DatabaseChoice, Opened, Target};
 use sql::Code;
-use std::io::{self, BufWriter};
+use std::io::BufWriter;
 use std::time::Duration;
 
 /// The pause before an unavailable group is asked again.
@@ -61,7 +62,7 @@ async fn print(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     }
     let mut watch = builder.start().await.map_err(failed)?;
     watch.in_pages();
-    let mut out = BufWriter::new(io::stdout());
+    let mut out = BufWriter::new(stdout());
     loop {
         match watch.next().await {
             Ok(Some(batch)) => changes::write(&mut out, &batch)?,

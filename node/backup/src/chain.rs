@@ -102,6 +102,12 @@ impl Chain {
         times
     }
 
+    /// Lets a restore leave out the placements.
+    pub fn forget_placements(&mut self) {
+        let settings = &mut self.links[0].manifest.extras.settings;
+        *settings = settings.without_placements();
+    }
+
     /// The extras of the newest backup.
     pub fn extras(&self) -> &Extras {
         &self.links[0].manifest.extras

@@ -116,6 +116,7 @@ impl<'a> Difference<'a> {
             let since = self.base.about().timestamp;
             if let Some((changed, rest)) =
                 source::changes(client, snapshot, &part, since, false).await?
+                && let Some(changed) = source::without_fleeting(client, changed, since).await?
             {
                 let records: Vec<Record> = changed.into_iter().map(version).collect();
                 return Ok(Changes { read: records.len() as u64, records, resume: rest.or(near) });

@@ -21,6 +21,9 @@ pub enum BackupError {
         /// The operating system error.
         source: io::Error,
     },
+    /// The universe cannot take the retention or the placements of the backup.
+    #[error("{0}")]
+    Settings(String),
     /// A backup file is corrupt.
     #[error("{} is damaged: {what}", file.display())]
     Damaged {
@@ -187,6 +190,7 @@ impl BackupError {
             | BackupError::File { .. }
             | BackupError::InUse { .. }
             | BackupError::TakenOver
+            | BackupError::Settings(_)
             | BackupError::Catalog(_) => return None,
             BackupError::Universe(_) => "run the same command again to continue",
         })

@@ -142,7 +142,7 @@ impl<'a> Folder<'a> {
         if !self.store.has_claims(&self.path) && self.names()?.contains(MANIFEST) {
             return Err(finished_already(&self.path));
         }
-        match self.store.create(&file, seal::text(manifest).as_bytes()) {
+        match self.store.create(&file, manifest.sealed().as_bytes()) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 Err(finished_already(&self.path))
             }

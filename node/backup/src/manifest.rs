@@ -6,11 +6,12 @@
 //! 2. A base is older than the backup.
 
 use crate::catalog::tables;
-use crate::time;
+use crate::{seal, time};
 use proto::Key;
 use proto::keys::Row;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::path::PathBuf;
+use tables::databases::StoredSettings;
 use truetime::Timestamp;
 
 /// The identity of a backup. Two backups of the same universe and timestamp restore the same rows,
@@ -57,6 +58,9 @@ pub struct Extras {
     pub is_protected: bool,
     /// The rows of the users and their grants, if they were saved: each key in hexadecimal, and its JSON.
     pub users: Vec<(String, String)>,
+    /// The retention and the placements. Only format 4 has them.
+    #[serde(skip_serializing_if = "StoredSettings::is_empty")]
+    pub settings: StoredSettings,
 }
 
 impl Extras {
@@ -151,6 +155,11 @@ impl Manifest {
         self.parts.iter().map(|part| part.bytes).sum()
     }
 
+    /// The text of the manifest's file. It has the oldest format that holds its content.
+    pub(crate) fn sealed(&self) -> String {
+        seal::text(self, if self.extras.settings.is_empty() { seal::USUAL } else { seal::NEWEST })
+    }
+
     /// Checks the invariants in the [module documentation](self).
     pub(crate) fn check(&self) -> Result<(), String> {
         let mut end = Some(Key::new());
@@ -185,7 +194,6 @@ fn read_key<'de, D: Deserializer<'de>>(from: D) -> Result<Key, D::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::seal;
 
     fn part(file: &str, from: &'static str, to: &'static str) -> Part {
         let (from, to) = (Key::from(from), Key::from(to));
@@ -200,7 +208,7 @@ mod tests {
         let whole = Manifest { about: about.clone(), parts, extras: Extras::default() };
         assert_eq!(whole.check(), Ok(()));
         assert_eq!((whole.rows(), whole.bytes()), (6, 300));
-        assert_eq!(seal::open(seal::text(&whole).as_bytes()), Ok(whole.clone()));
+        assert_eq!(seal::open(whole.sealed().as_bytes()), Ok(whole.clone()));
         for left_out in 0..3 {
             let mut damaged = whole.clone();
             damaged.parts.remove(left_out);

@@ -97,6 +97,11 @@ pub async fn restore(
     let Some((mut state, mut quiet_from)) = begun else {
         return Ok(Restored { rows: 0, already: true });
     };
+    // The rows must not begin in zones that their placement excludes.
+    backup.extras().settings.apply(client).await.map_err(|error| {
+        let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+        BackupError::Settings(format!("{}{hint}", error.message()))
+    })?;
     let mut rows = backup.rows_from(&state.next);
     let mut written = 0;
     on_progress(rows.seen());

@@ -10,6 +10,7 @@ use crate::writer::Writer;
 use proto::keys::prefix_end;
 use proto::{KeyRange, Page, root_rows};
 use std::path::Path;
+use tables::databases::{RETENTION_DEFAULT, StoredSettings};
 use truetime::Timestamp;
 
 /// Writes a full backup. `read` returns the first rows of a range. The manifest is written only
@@ -30,8 +31,23 @@ pub fn write_salvaged(
     let about = About { universe, timestamp, mark: 0, base: None, level: proto::level::OLDEST };
     let start = root_rows::key(root_rows::USER, b"");
     let is_protected = !read(&KeyRange { end: prefix_end(&start), start })?.rows.is_empty();
-    let extras =
-        Extras { is_compressed: true, is_salvaged: true, is_protected, ..Extras::default() };
+    let mut rows: [Vec<_>; 5] = Default::default();
+    for (rows, KeyRange { start, end }) in rows.iter_mut().zip(StoredSettings::ranges()) {
+        let mut next = Some(start);
+        while let Some(start) = next {
+            let page = read(&KeyRange { start, end: end.clone() })?;
+            rows.extend(page.rows);
+            next = page.resume;
+        }
+    }
+    let settings = StoredSettings::from_rows(&rows, RETENTION_DEFAULT)?;
+    let extras = Extras {
+        is_compressed: true,
+        is_salvaged: true,
+        is_protected,
+        settings,
+        ..Extras::default()
+    };
     let manifest = Manifest { about, parts: Vec::new(), extras };
     let mut writer = Writer::new(&folder, catalog, KeyRange::all(), manifest, PART_BYTES);
     while let Some(range) = writer.next_range() {

@@ -271,8 +271,11 @@ impl Scheduler {
         let level = level::needed(client, catalog, &KeyRange::all(), taken.at).await?;
         let (universe, mark) = (universe.clone(), mark_of(taken.at));
         let about = About { universe, timestamp: taken.at, mark, base: base.clone(), level };
-        let manifest =
-            Manifest { about, parts: Vec::new(), extras: output.extras(client, snapshot).await? };
+        let manifest = Manifest {
+            about,
+            parts: Vec::new(),
+            extras: output.extras(client, snapshot, None).await?,
+        };
         let folder = Folder::lock(&folder_of(&target, taken), &**store)?;
         let mut writer =
             Writer::new(&folder, catalog, KeyRange::all(), manifest, output.part_bytes);

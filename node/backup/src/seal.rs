@@ -3,15 +3,15 @@
 //! ```text
 //! {"format": 3, "sha256": "…", "backup": { … }}       SHA-256 of `backup` as compact JSON
 //! ```
-//! New files have format 3. Format 2 lacks [`Extras`](crate::manifest::Extras), and format 1 also
-//! the field `level`.
+//! Format 4 belongs to level 9, and adds the retention and the placements. Files without these have
+//! format 3. Format 2 lacks [`Extras`](crate::manifest::Extras), and format 1 also the field `level`.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// The format that this program writes.
-const NEWEST: u32 = 3;
+pub(crate) const USUAL: u32 = 3;
+pub(crate) const NEWEST: u32 = 4;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -34,17 +34,17 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
 
 /// Returns a value as sealed JSON on one line.
 pub(crate) fn line<T: Serialize>(backup: &T) -> String {
-    format!("{}\n", json(&sealed(backup)))
+    format!("{}\n", json(&sealed(backup, USUAL)))
 }
 
 /// Returns a value as sealed JSON on several lines, for readability.
-pub(crate) fn text<T: Serialize>(backup: &T) -> String {
-    let text = serde_json::to_string_pretty(&sealed(backup));
+pub(crate) fn text<T: Serialize>(backup: &T, format: u32) -> String {
+    let text = serde_json::to_string_pretty(&sealed(backup, format));
     format!("{}\n", text.expect("our own types can be written"))
 }
 
-fn sealed<T: Serialize>(backup: &T) -> Sealed<&T> {
-    Sealed { format: NEWEST, sha256: sha256(json(backup).as_bytes()), backup }
+fn sealed<T: Serialize>(backup: &T, format: u32) -> Sealed<&T> {
+    Sealed { format, sha256: sha256(json(backup).as_bytes()), backup }
 }
 
 fn json<T: Serialize>(value: &T) -> String {
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn every_changed_byte_is_detected() {
         let said = vec!["some".to_owned(), "words 17".to_owned()];
-        for text in [line(&said), text(&said)] {
+        for text in [line(&said), text(&said, NEWEST)] {
             assert_eq!(open::<Vec<String>>(text.as_bytes()), Ok(said.clone()));
             for index in 0..text.trim_end().len() {
                 for flip in [0x01, 0x20, 0xff] {
@@ -91,8 +91,8 @@ mod tests {
                 }
             }
         }
-        let newer = line(&said).replace("\"format\":3", "\"format\":4");
-        assert!(open::<Vec<String>>(newer.as_bytes()).unwrap_err().contains("format 4"));
+        let newer = line(&said).replace("\"format\":3", "\"format\":5");
+        assert!(open::<Vec<String>>(newer.as_bytes()).unwrap_err().contains("format 5"));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use crate::manifest::About;
 use proto::keys::{Row, Value, Version, prefix_end};
 use proto::{Error, GroupId, Key, KeyRange, Page, root_rows};
 use std::time::Duration;
+use tables::databases::StoredSettings;
 use truetime::Timestamp;
 use txn::client::{Client, Pinned, ReadWrite, Snapshot, TimestampBound};
 
@@ -111,6 +112,13 @@ pub(crate) async fn users(client: &Client, snapshot: &Snapshot) -> Result<Vec<Ro
         .await
 }
 
+/// Returns the retention and the placements of all databases.
+pub(crate) async fn settings(client: &Client, snapshot: &Snapshot) -> Result<StoredSettings> {
+    let read =
+        || async { StoredSettings::read(client, snapshot).await.map_err(|of| explain(of, true)) };
+    retry(client, read).await
+}
+
 /// Returns the first rows in `range`, sorted by key, and the key to resume from.
 pub(crate) async fn page(client: &Client, snapshot: &Snapshot, range: &KeyRange) -> Result<Page> {
     page_of(client, snapshot, range, u32::MAX).await
@@ -184,6 +192,30 @@ pub(crate) async fn changes(
             more => behind = more,
         }
     }
+}
+
+/// Omits the deletions of rows that did not exist at `since`. Their keys hold values that no backup
+/// needs. Returns `None` if the universe no longer has the rows of that time.
+pub(crate) async fn without_fleeting(
+    client: &Client,
+    mut changed: Vec<Version>,
+    since: Timestamp,
+) -> Result<Option<Vec<Version>>> {
+    let deleted = changed.iter().filter(|version| version.value.is_none());
+    let keys = Vec::from_iter(deleted.map(|version| version.key.clone()));
+    if keys.is_empty() {
+        return Ok(Some(changed));
+    }
+    let read = || async {
+        let before = client.snapshot(TimestampBound::ReadTimestamp(since));
+        before.map_err(BackupError::Universe)?.get_many(&keys).await.map_err(BackupError::Universe)
+    };
+    let mut before = match retry(client, read).await {
+        Err(BackupError::Universe(Error::SnapshotTooOld { .. })) => return Ok(None),
+        values => values?.into_iter(),
+    };
+    changed.retain(|version| version.value.is_some() || before.next().flatten().is_some());
+    Ok(Some(changed))
 }
 
 /// Returns the group that holds `key`.

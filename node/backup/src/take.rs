@@ -20,6 +20,7 @@ use proto::keys::Row;
 use proto::{Key, KeyRange};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tables::Prefix;
 use truetime::Timestamp;
 use txn::client::{Client, Snapshot};
 
@@ -67,8 +68,15 @@ impl Output {
         Output { store, part_bytes, compresses: false, keeps_history: false, saves_users: false }
     }
 
-    /// The extras of a backup of this snapshot.
-    pub(crate) async fn extras(&self, client: &Client, snapshot: &Snapshot) -> Result<Extras> {
+    /// The extras of a backup of this snapshot: of all databases, or `only` of one.
+    pub(crate) async fn extras(
+        &self,
+        client: &Client,
+        snapshot: &Snapshot,
+        only: Option<Prefix>,
+    ) -> Result<Extras> {
+        let all = source::settings(client, snapshot).await?;
+        let settings = only.map_or(all.clone(), |database| all.of_database(database, database));
         let (is_compressed, has_history) = (self.compresses, self.keeps_history);
         let found = source::users(client, snapshot).await?;
         let text = |row: &Row| (hex::encode(&row.key), String::from_utf8_lossy(&row.value).into());
@@ -79,6 +87,7 @@ impl Output {
             is_salvaged: false,
             is_protected: !found.is_empty(),
             users,
+            settings,
         })
     }
 }
@@ -135,7 +144,8 @@ pub async fn back_up_to(
         pinned => pinned?,
     };
     let keys = database::keys(client, name, about.timestamp).await?;
-    let extras = output.extras(client, &pinned.snapshot).await?;
+    let extras =
+        output.extras(client, &pinned.snapshot, name.map(|_| Prefix::of(&keys.start))).await?;
     // Parts that were written with other options are written again.
     let is_same = |part: &&Part| part.file.trim_start_matches(|c| c != '.') == extras.extension();
     parts.truncate(parts.iter().take_while(is_same).count());

@@ -73,6 +73,8 @@ impl<'a> Writer<'a> {
         if !self.manifest.extras.has_history {
             found.skip_retired(&range);
         }
+        // A sample keeps the values of rows that were deleted since. The planner takes a new one.
+        found.records.retain(|record| !tables::samples::is_sample(&record.key));
         let end = found.resume.unwrap_or(range.end);
         // After the last key to back up, use the empty key, which means "no end". The last part is
         // always unbounded, even if keys from other databases follow.

@@ -412,6 +412,18 @@ impl Database {
         Ok(dump)
     }
 
+    /// The retention and the placements of this database, at a snapshot.
+    ///
+    /// # Errors
+    /// A read failed.
+    pub async fn settings(
+        &self,
+        snapshot: &ReadOnlyTransaction,
+    ) -> Result<tables::databases::StoredSettings> {
+        let all = tables::databases::StoredSettings::read(&self.client, &snapshot.snapshot).await?;
+        Ok(all.of_database(self.schema.prefix(), self.schema.prefix()))
+    }
+
     /// Compares all rows, views and functions with the schema, at one timestamp.
     ///
     /// # Errors

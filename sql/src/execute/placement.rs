@@ -3,6 +3,7 @@
 //! Placement statements are not part of the session's transaction. `MOVE` runs its own
 //! transactions, and `SHOW` returns the current state.
 
+pub(crate) mod dump;
 mod indexes;
 
 use super::{Database, show};
@@ -12,12 +13,12 @@ use crate::parser::{Ast, DefinePlacement, Keys, Move, Name, SetOptions, parse};
 use crate::query::Params;
 use crate::query::result::{Command, ResultColumn, ResultSet, RowStream};
 use crate::query::stored::constant;
-use proto::keys::prefix_end;
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Catalog, Table};
+use tables::databases::all_keys;
 use tables::{Error, Position, Prefix};
 use tables::{Type, Value};
 use truetime::Timestamp;
@@ -390,17 +391,6 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
     Ok(KeyRange::prefix(&table.layout().encode_prefix(&key)))
 }
 
-/// The key range that covers all current and future tables in a database. The range for `main` also
-/// covers all other databases, but those can have their own placements.
-fn all_keys(database: Prefix) -> KeyRange {
-    match database {
-        Prefix::MAIN => {
-            KeyRange { start: prefix_end(&tables::encoding::key::CATALOG_PREFIX), end: Key::new() }
-        }
-        other => other.range(),
-    }
-}
-
 /// Looks up a root table. Other tables have no range of their own, because their rows are
 /// interleaved with their parent's rows.
 fn root_table<'c>(catalog: &'c Catalog, name: &Name) -> Result<&'c Arc<Table>> {
@@ -440,10 +430,7 @@ fn keys_text(catalog: &Catalog, range: &KeyRange) -> String {
     if Prefix::of(&range.start) != catalog.prefix {
         return "another database".into();
     }
-    match catalog
-        .tables()
-        .find(|table| table.interleave().is_none() && range.start.starts_with(&table.range().start))
-    {
+    match table_with(catalog, range) {
         Some(table) if *range == table.range() => format!("TABLE {}", table.name()),
         Some(table) => {
             format!(
@@ -457,6 +444,12 @@ fn keys_text(catalog: &Catalog, range: &KeyRange) -> String {
             None => "rows of a dropped table".into(),
         },
     }
+}
+
+/// The root table in which a range begins.
+fn table_with<'c>(catalog: &'c Catalog, range: &KeyRange) -> Option<&'c Arc<Table>> {
+    let mut roots = catalog.tables().filter(|table| table.interleave().is_none());
+    roots.find(|table| range.start.starts_with(&table.range().start))
 }
 
 /// Formats the start and end of a range within a root table. The end is exclusive.

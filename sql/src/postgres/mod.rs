@@ -166,14 +166,10 @@ impl Connection {
             }
             let begins_dump = std::mem::take(&mut self.is_new)
                 && self.state.values().get("application_name") == Some("pg_dump");
-            if begins_dump {
-                let database = self.session.database().clone();
-                let catalog = database.catalog().await;
-                if let Some(text) = omissions::warning(&catalog) {
-                    client.send(Reply::Notice(&Report::new("WARNING", &Error::unsupported(text))));
-                }
+            let mut done = if begins_dump { Box::pin(self.check_dump()).await } else { Ok(()) };
+            if done.is_ok() {
+                done = self.answer(request, client).await;
             }
-            let mut done = self.answer(request, client).await;
             if ends_batch && done.is_ok() {
                 done = self.end_implicit().await;
             }
@@ -209,6 +205,14 @@ impl Connection {
     /// The reason for which the connection must end.
     pub fn check_locks(&self) -> Result<()> {
         self.state.advisory.check()
+    }
+
+    async fn check_dump(&mut self) -> Result<()> {
+        let database = self.session.database().clone();
+        let snapshot = database.client().snapshot(txn::client::TimestampBound::Strong)?;
+        let all = tables::databases::StoredSettings::read(database.client(), &snapshot).await?;
+        let placements = all.of_database(database.prefix(), database.prefix()).placements;
+        omissions::check(&*database.catalog().await, !placements.is_empty())
     }
 
     async fn answer(&mut self, request: Request<'_>, client: &mut dyn Client) -> Result<()> {

@@ -1,14 +1,15 @@
-//! The parts of a schema that `pg_catalog` cannot show, and that `pg_dump` therefore omits (G42).
+//! The parts of a schema that `pg_catalog` cannot show, and that `pg_dump` would therefore omit (G42).
 
 use tables::catalog::{Catalog, Column, Definition, ObjectKind};
+use tables::{Error, Result};
 
-/// The warning for `pg_dump`, if a database has such parts.
-pub(super) fn warning(catalog: &Catalog) -> Option<String> {
+/// Refuses `pg_dump` if a database has such parts.
+pub(super) fn check(catalog: &Catalog, has_placements: bool) -> Result<()> {
     let table = |has: fn(&Definition) -> bool| catalog.tables().any(|of| has(of.definition()));
     let column = |has: fn(&Column) -> bool| catalog.tables().flat_map(|of| of.columns()).any(has);
     let object = |is: fn(&ObjectKind) -> bool| catalog.objects.iter().any(|of| is(&of.kind));
     let parts = [
-        ("grants to roles", object(|kind| matches!(kind, ObjectKind::Role(_)))),
+        ("placements", has_placements),
         ("interleaving", table(|of| of.parent.is_some())),
         ("TTL", table(|of| of.deletion.is_some())),
         ("synonyms", table(|of| !of.synonyms.is_empty())),
@@ -19,10 +20,9 @@ pub(super) fn warning(catalog: &Catalog) -> Option<String> {
         ("ON UPDATE", column(|of| of.on_update.is_some())),
     ];
     let omitted = Vec::from_iter(parts.into_iter().filter(|(_, has)| *has).map(|(what, _)| what));
-    (!omitted.is_empty()).then(|| {
-        format!(
-            "pg_dump omits these parts of the schema: {}; use meridian dump",
-            omitted.join(", ")
-        )
-    })
+    if omitted.is_empty() {
+        return Ok(());
+    }
+    let message = format!("pg_dump would omit {}; use meridian dump", omitted.join(", "));
+    Err(Error::unsupported(message).with_hint("With PGAPPNAME=partial, pg_dump writes the rest."))
 }

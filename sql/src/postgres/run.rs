@@ -84,6 +84,18 @@ fn counted(tag: &str, count: u64) -> String {
     [tag, between, itoa::Buffer::new().format(count)].concat()
 }
 
+/// Refuses a timestamp that PostgreSQL's formats would cut. As a key, it would then miss its row.
+#[inline]
+pub(super) fn check_micros(value: &Value, column: &str) -> Result<()> {
+    match value {
+        Value::Timestamp(at) if at.nanos != 0 => Err(SqlState::DatetimeFieldOverflow
+            .error(format!("column \"{column}\" has a time with nanoseconds, but PostgreSQL's formats hold only microseconds"))
+            .with_hint("Cast the column to timestamptz(6) to round it, or read it through another interface.")),
+        Value::Array(elements) => elements.iter().try_for_each(|of| check_micros(of, column)),
+        _ => Ok(()),
+    }
+}
+
 /// Appends the number of values, and each with its length.
 pub(super) fn write_row(
     to: &mut Vec<u8>,
@@ -95,6 +107,7 @@ pub(super) fn write_row(
 ) -> Result<()> {
     to.extend((row.len() as i16).to_be_bytes());
     for (index, (value, column)) in row.iter().zip(columns).enumerate() {
+        check_micros(value, &column.name)?;
         let mut digits = itoa::Buffer::new();
         let shown: &str = match (value, &column.data_type) {
             (Value::String(own), scalar::Type::String) => own,

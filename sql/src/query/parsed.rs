@@ -438,6 +438,29 @@ impl Parsed {
         matches!(self.statement(), Ast::Dml(..) | Ast::ExplainChange { analyze: true, .. })
     }
 
+    /// The existing table whose rows or columns the statement changes. Parts of `WITH` do not count.
+    pub fn altered_table(&self) -> Option<&str> {
+        fn of(statement: &Ast) -> Option<&str> {
+            match statement {
+                Ast::Dml(Dml::Insert(insert), _) => Some(&insert.table.text),
+                Ast::Dml(
+                    Dml::Update(Update { table, .. }) | Dml::Delete(Delete { table, .. }),
+                    _,
+                )
+                | Ast::Schema(SchemaCommand::DropTable { name: table, .. }) => Some(&table.text),
+                Ast::Partitioned(change) | Ast::ExplainChange { analyze: true, change } => {
+                    of(change)
+                }
+                Ast::Schema(SchemaCommand::Change(
+                    Change::AlterTable { name, .. } | Change::DropTable { name, .. },
+                )) => Some(name),
+                Ast::Schema(SchemaCommand::Creation(new)) if new.replaces => Some(&new.name),
+                _ => None,
+            }
+        }
+        of(self.statement())
+    }
+
     /// Whether the statement writes rows, in one transaction or in several.
     pub fn changes_rows(&self) -> bool {
         self.is_dml()

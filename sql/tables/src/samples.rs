@@ -18,6 +18,12 @@ fn key(database: Prefix, table: &[u8]) -> Key {
     database.key(&root_rows::key(root_rows::SAMPLE, table))
 }
 
+/// Whether a key is that of a sample, in any database.
+pub fn is_sample(of: &[u8]) -> bool {
+    let rest = of[Prefix::of(of).as_bytes().len()..].strip_prefix(&proto::layout::ROOT_PREFIX);
+    rest.is_some_and(|rest| rest.starts_with(root_rows::SAMPLE))
+}
+
 /// Reads the stored sample of a table.
 ///
 /// # Errors

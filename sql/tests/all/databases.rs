@@ -149,7 +149,12 @@ async fn an_interrupted_restore_leaves_no_database() {
     run_script(&mut s, SCHEMA).await;
     let snapshot = client.snapshot(TimestampBound::Strong).expect("the clock runs");
     let catalog = snapshot.scan_all(&store::rows_range(Prefix::MAIN)).await.expect("readable");
-    let saved = SavedDatabase { prefix: Prefix::MAIN, catalog, at: snapshot.timestamp() };
+    let saved = SavedDatabase {
+        prefix: Prefix::MAIN,
+        catalog,
+        at: snapshot.timestamp(),
+        settings: Default::default(),
+    };
     let rows = snapshot.scan_all(&saved.range()).await.expect("readable");
     let (databases, before) = (database.databases(), groups.rows());
 

@@ -117,7 +117,7 @@ fn of_lines_about_one_row_the_last_counts() {
     }
     let file = universe.file("flights.csv", &csv);
     let mut command = universe.command("import");
-    run(command.args(["--table", "flights", "--batch", "2"]).arg(file)).ok();
+    run(command.args(["--table", "flights", "--batch", "2", "--replace"]).arg(file)).ok();
     let last = "SELECT dest FROM flights WHERE carrier = 'UA' AND flight < 3 ORDER BY flight";
     assert_eq!(universe.query(last), ["597", "598", "599"]);
 }

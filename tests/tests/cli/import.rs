@@ -90,7 +90,7 @@ fn refused_rows_are_collected_and_can_be_imported_when_they_are_right() {
         assert!(ended.stderr.contains(word), "no {word} in {}", ended.stderr);
     }
     let summary = ended.ok();
-    let wanted = "imported 3 rows into parts, of which 1 replaced an earlier line of the file \
+    let wanted = "imported 3 rows into parts, of which 1 had the key of an earlier line \
                   (first: line 6, id 1, part 1), in ";
     assert!(summary.starts_with(wanted), "{summary}");
     assert!(summary.contains("2 inserted, 0 replaced, 1 unchanged, 2 rejected"), "{summary}");
@@ -108,11 +108,11 @@ fn refused_rows_are_collected_and_can_be_imported_when_they_are_right() {
 }
 
 #[test]
-fn the_last_line_with_a_key_wins() {
+fn with_replace_the_last_line_with_a_key_wins() {
     let universe = Universe::with(1, SCHEMA);
     let file = universe.file("things.csv", "id,word\n7,early\n8,other\n7,late\n");
-    let summary = universe.import("things", &file).ok();
-    let wanted = "imported 3 rows into things, of which 1 replaced an earlier line of the file \
+    let summary = universe.replace("things", &file).ok();
+    let wanted = "imported 3 rows into things, of which 1 had the key of an earlier line \
                   (first: line 4, id 7), in ";
     assert!(summary.starts_with(wanted), "{summary}");
     assert_eq!(universe.query("SELECT id, word FROM things ORDER BY id"), ["7,late", "8,other"]);
@@ -121,7 +121,7 @@ fn the_last_line_with_a_key_wins() {
 #[test]
 fn floats_with_other_bits_can_be_one_key() {
     let universe = Universe::with(1, "CREATE TABLE t (f FLOAT64, n INT64) PRIMARY KEY (f);");
-    universe.import("t", &universe.file("t.csv", "f,n\nNaN,1\n0,2\n-NaN,3\n-0.0,4\n")).ok();
+    universe.replace("t", &universe.file("t.csv", "f,n\nNaN,1\n0,2\n-NaN,3\n-0.0,4\n")).ok();
     assert_eq!(universe.query("SELECT n FROM t ORDER BY n"), ["3", "4"]);
 }
 
@@ -133,7 +133,7 @@ fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
     let universe = Universe::with(1, table);
     let lines: String = (0..ROWS).map(|n| format!("{},{n}\n", n * 7 % ROWS)).collect();
     let file = universe.file("t.csv", &format!("id,n\n{lines}7,99999\n{ROWS},-1\n"));
-    universe.import("t", &file).fails(&[
+    universe.replace("t", &file).fails(&[
         "line 20013",
         "the condition is",
         "from all over the file",
@@ -141,7 +141,10 @@ fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
 
     let universe = Universe::with(1, table);
     let file = universe.file("t.csv", &format!("id,n\n{lines}7,99999\n"));
-    let summary = universe.import("t", &file).ok();
+    universe.import("t", &file).fails(&["line 20012", "--replace"]);
+    let universe = Universe::with(1, table);
+    let file = universe.file("t.csv", &format!("id,n\n{lines}7,99999\n"));
+    let summary = universe.replace("t", &file).ok();
     assert!(summary.contains("20010 inserted, 1 replaced"), "{summary}");
     let others = format!("SELECT id, n FROM t WHERE id != MOD(n * 7, {ROWS})");
     assert_eq!(universe.query(&others), ["7,99999"]);
@@ -163,7 +166,7 @@ fn encoded_rows_keep_their_columns_their_lines_and_their_order() {
     assert_eq!(universe.query("SELECT id, n FROM t WHERE id != MOD(n * 7, 20010)"), ["-5,5"]);
     assert_eq!(universe.query("SELECT COUNT(*) FROM t"), ["20011"]);
 
-    let summary = universe.import("u", &file(40_000, "0,39999,1")).ok();
+    let summary = universe.replace("u", &file(40_000, "0,39999,1")).ok();
     assert!(
         summary.contains("first: line 40002") && summary.contains("40000 inserted, 1 replaced"),
         "{summary}"
@@ -194,7 +197,7 @@ fn a_file_may_omit_what_the_table_supplies() {
     let ended = universe.import("t", &universe.file("t.csv", "n,twice\n5,0\n5,0\n"));
     assert!(ended.stderr.contains("computes the values: twice"), "{}", ended.stderr);
     assert_eq!(universe.query("SELECT n, state, twice FROM t"), ["5,new,10", "5,new,10"]);
-    let summary = universe.import("u", &universe.file("u.csv", "n,note\n4,a\n6,b\n4,c\n")).ok();
+    let summary = universe.replace("u", &universe.file("u.csv", "n,note\n4,a\n6,b\n4,c\n")).ok();
     assert!(summary.contains("2 inserted, 1 replaced"), "{summary}");
     assert_eq!(universe.query("SELECT * FROM u ORDER BY n"), ["4,2,c", "6,3,b"]);
 }
@@ -315,7 +318,7 @@ fn stored_rows_are_compared_with_their_nanoseconds() {
     {
         let moment = format!("2031-05-06T07:08:09.{digits}Z");
         let file = universe.file("things.csv", &format!("id,moment\n1,{moment}\n"));
-        let summary = universe.import("things", &file).ok();
+        let summary = universe.replace("things", &file).ok();
         assert!(summary.contains(counts), "{summary}");
         assert_eq!(universe.query("SELECT moment FROM things"), [moment]);
     }

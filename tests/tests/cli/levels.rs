@@ -3,8 +3,10 @@
 //! `tests/levels/N` contains archives written by the first program to support level N. The expected
 //! rows are the same for all levels, and are in `tests/levels/1`.
 
+use crate::support::node::{Node, ready};
 use crate::support::{Ended, Process, feed, meridian, repository, run};
 use proto::level::OLDEST;
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::Write;
@@ -570,6 +572,37 @@ fn backups_of_format_3_are_restored() {
     let mut users = meridian();
     users.args(["sql", "-e", "SHOW USERS", "--data"]).arg(backups.join("users"));
     assert!(run(&mut users).ok().contains("ada"));
+}
+
+#[test]
+fn a_backup_of_format_4_and_its_dump_keep_the_retention_and_the_placements() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let backup = unpack(9, "backup", folder.path()).display().to_string();
+    let settings = |dump: &str| {
+        let lines = dump.lines().filter(|line| line.contains("OPTIONS"));
+        BTreeSet::from_iter(lines.map(str::to_owned))
+    };
+    let script = fs::read_to_string(level(9, "settings.sql")).expect("a fixture");
+    let mut expected = settings(&script.replace("PLACEMENT", "PLACEMENT IF NOT EXISTS"));
+    let [node] = Node::all();
+    let _server = ready(node.command().arg("--zone=z1"));
+    let described = fs::read_to_string(node.folder.path().join("node.toml")).expect("a node");
+    assert!(described.contains(&format!("level = {OLDEST}")), "the previous release can join");
+    let dump = |name| node.ask(&["dump", "--database", name]).ok();
+    node.ask(&["restore", "--from", &backup]).ok();
+    node.ask(&["restore", "--from", &backup, "--database=shop", "--as=restored"]).ok();
+    node.ask(&["sql", "-e", "CREATE DATABASE dumped; USE dumped", "-e", &dump("shop")]).ok();
+    for name in ["shop", "restored", "dumped"] {
+        assert_eq!(settings(&dump(name)), expected, "{name}");
+    }
+
+    let elsewhere = |words: &[&str]| {
+        run(meridian().args(words).arg("--data").arg(folder.path().join("elsewhere")))
+    };
+    elsewhere(&["restore", "--from", &backup]).fails(&["`home`", "--without-placements"]);
+    elsewhere(&["restore", "--from", &backup, "--without-placements"]).ok();
+    expected.retain(|line| !line.contains("home"));
+    assert_eq!(settings(&elsewhere(&["dump", "--database=shop"]).ok()), expected);
 }
 
 #[test]

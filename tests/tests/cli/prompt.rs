@@ -282,7 +282,9 @@ fn a_leader_with_a_wrong_clock_causes_a_stale_read() {
 #[test]
 fn an_import_needs_the_end_of_the_transaction() {
     let Prompt { mut terminal, universe: _universe } = prompt();
-    terminal.types("BEGIN;\rDELETE FROM singers WHERE true;\r\\copy singers from singers.csv\r");
+    terminal.types(
+        "BEGIN;\rDELETE FROM singers WHERE true;\r\\copy singers from singers.csv --replace\r",
+    );
     terminal.shows("end the open one first");
     terminal.waits_at("meridian*>");
 }

@@ -8,7 +8,7 @@ fn check(flags: &str) -> Ended {
 
 #[test]
 fn the_first_seeds_return_unchanged() {
-    assert!(check("--seeds 0..4").ok().contains("agreed    68"));
+    assert!(check("--seeds 0..4").ok().contains("agreed    88"));
 }
 
 #[test]

@@ -111,17 +111,59 @@ fn a_default_names_the_schema_of_its_sequence() {
 }
 
 #[test]
-fn pg_dump_is_warned_of_what_it_omits() {
+fn pg_dump_is_refused_if_it_would_omit_something() {
     use crate::wire::{Wire, greeting};
     let emulator = Emulator::start();
-    let warning = || {
+    let refusal = || {
         let mut wire = Wire::silent(emulator.port);
         let start = "user\0postgres\0database\0postgres\0application_name\0pg_dump\0";
-        let lines = wire.ask(&[greeting(3 << 16, start)]);
-        lines.iter().any(|line| line.starts_with("WARNING")).then(|| wire.error.concat())
+        let mut lines = wire.ask(&[greeting(3 << 16, start)]);
+        lines.push(wire.run("SELECT 1"));
+        lines.iter().any(|line| line.contains("0A000")).then(|| wire.error.concat())
     };
     emulator.wire().rows("CREATE TABLE p (id bigint PRIMARY KEY)");
-    assert_eq!(warning(), None);
+    assert_eq!(refusal(), None);
     emulator.wire().rows("CREATE TABLE c (id bigint PRIMARY KEY) INTERLEAVE IN PARENT p");
-    assert!(warning().is_some_and(|text| text.contains("interleaving")));
+    assert!(refusal().is_some_and(|text| text.contains("interleaving")));
+}
+
+#[test]
+fn the_catalog_shows_grants_and_retention_as_pg_dump_reads_them() {
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.rows("CREATE TABLE t (id bigint PRIMARY KEY, pay bigint); CREATE ROLE clerk");
+    wire.rows("GRANT SELECT, INSERT ON t TO clerk; GRANT UPDATE (pay) ON t TO clerk");
+    let lists = wire.rows(
+        "SELECT relacl FROM pg_class WHERE relname = 't';
+        SELECT attacl FROM pg_attribute WHERE attname = 'pay'",
+    );
+    assert_eq!(lists, ["{postgres=arwdDxt/postgres,clerk=ar/postgres}", "{clerk=w/postgres}"]);
+    wire.rows("ALTER DATABASE postgres SET spanner.version_retention_period TO '3d'");
+    let settings = wire.rows("SELECT setconfig FROM pg_db_role_setting");
+    assert_eq!(settings, ["{spanner.version_retention_period=3d}"]);
+}
+
+#[test]
+fn the_functions_behind_the_lists_of_psql_answer() {
+    let emulator = Emulator::start();
+    let found = emulator.wire().rows(
+        "SELECT name FROM pg_available_extensions() ae(name, default_version, comment) WHERE name = 'vector';
+        SELECT pg_char_to_encoding(getdatabaseencoding());
+        SELECT count(*) FROM pg_statistic_ext WHERE pg_statistics_obj_is_visible(oid);
+        SELECT pg_has_role('pg_read_all_stats', 'USAGE')",
+    );
+    assert_eq!(found, ["vector", "6", "0", "t"]);
+}
+
+#[test]
+fn statistics_show_no_constants() {
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.rows("CREATE TABLE t (card text)");
+    for card in ["card-1", "card-2"] {
+        wire.rows(&format!("INSERT INTO t VALUES ('{card}')"));
+    }
+    let found =
+        wire.rows("SELECT query || calls FROM pg_stat_statements WHERE query LIKE 'INSERT%'");
+    assert_eq!(found, ["INSERT INTO t VALUES (?)2"]);
 }

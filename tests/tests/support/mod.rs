@@ -163,6 +163,11 @@ impl Universe {
     pub fn import(&self, table: &str, file: &Path) -> Ended {
         run(self.command("import").args(["--table", table, "--null", "NA"]).arg(file))
     }
+
+    /// Imports a file whose rows may overwrite others.
+    pub fn replace(&self, table: &str, file: &Path) -> Ended {
+        run(self.command("import").args(["--table", table, "--replace"]).arg(file))
+    }
 }
 
 /// Runs a command without input.

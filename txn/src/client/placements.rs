@@ -84,7 +84,11 @@ pub struct Placements {
 }
 
 impl Placements {
-    fn from_rows(options: &[Row], assigned: &[Row]) -> Result<Placements, Error> {
+    /// Decodes the rows of the options, and those of the assignments.
+    ///
+    /// # Errors
+    /// A row is damaged.
+    pub fn from_rows(options: &[Row], assigned: &[Row]) -> Result<Placements, Error> {
         let named = |row: &Row| {
             let name = String::from_utf8_lossy(rest(&row.key)).into_owned();
             Ok((name, decode(&row.value)?))

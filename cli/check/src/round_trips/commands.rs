@@ -65,6 +65,21 @@ impl Commands<'_> {
         Ok(())
     }
 
+    pub fn copy(&self, copy: &str, extension: &str) -> Outcome {
+        // Without a named format, a text that looks like a formula would be refused.
+        let (word, options) = match extension {
+            "csv" => ("COPY", "(FORMAT csv, HEADER true)"),
+            _ => ("\\copy", ""),
+        };
+        for table in &self.sample.tables {
+            let (name, columns) = self.sample.listed(table);
+            let (select, file) = (self.sample.select(table), format!("'t.{extension}' {options}"));
+            self.on(ORIGIN, "sql", &["-e", &format!("{word} ({select}) to {file}")])?;
+            self.on(copy, "sql", &["-e", &format!("{word} {name} ({columns}) from {file}")])?;
+        }
+        Ok(())
+    }
+
     pub fn inserts(&self, copy: &str) -> Outcome {
         let mut script = Vec::new();
         for table in &self.sample.tables {

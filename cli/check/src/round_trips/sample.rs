@@ -68,6 +68,9 @@ impl Sample {
             format!("CREATE INDEX {index} ON {table} ({label} DESC)"),
             format!("CREATE VIEW {view} AS SELECT {label} FROM {table} WHERE {label} <> {text}"),
         ]);
+        sample.statements.push("CREATE ROLE clerk".into());
+        let clerk = sample.either("ROLE clerk", "clerk");
+        sample.statements.push(format!("GRANT SELECT, INSERT ON TABLE {table} TO {clerk}"));
         if sample.random.percent(50) {
             sample.add_vectors();
         }
@@ -241,7 +244,12 @@ impl Sample {
         );
         let zone =
             (!self.is_in_utc).then(|| format!("ALTER DATABASE {} SET {zone}", database.name()));
-        for statement in zone.iter().chain(&self.statements) {
+        let retention = self.either(
+            "OPTIONS (version_retention_period = '3d')",
+            "spanner.version_retention_period = '3d'",
+        );
+        let retention = format!("ALTER DATABASE {} SET {retention}", database.name());
+        for statement in zone.iter().chain([&retention]).chain(&self.statements) {
             database.session().execute(statement).await?;
         }
         Ok(())

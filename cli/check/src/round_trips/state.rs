@@ -6,8 +6,8 @@ use sql::Database;
 use sql::catalog::Column;
 use std::sync::Arc;
 
-/// The rules, indexes and views. They come from the catalog, and not from its printer.
-pub async fn schema(database: &Database) -> Vec<String> {
+/// The rules, indexes, views, grants and retention. They do not come from the catalog's printer.
+pub async fn schema(database: &Arc<Database>) -> sql::Result<Vec<String>> {
     let catalog = database.catalog().await;
     let mut lines = vec![format!("zone {}", catalog.time_zone.as_deref().unwrap_or("UTC"))];
     for table in catalog.tables() {
@@ -74,8 +74,14 @@ pub async fn schema(database: &Database) -> Vec<String> {
             (counting.base, counting.increment, counting.max, owner)
         )
     }));
+    let grants = "SELECT grantee, table_name, privilege_type FROM information_schema.table_privileges \
+        WHERE grantee = 'clerk'";
+    let grants = database.session().execute(grants).await?.collect().await?;
+    lines.extend(grants.iter().map(|row| format!("grant {row:?}")));
+    let settings = database.settings(&database.read_only(TimestampBound::Strong).await?).await?;
+    lines.push(format!("retention {:?}", settings.retention(database.prefix())));
     lines.sort();
-    lines
+    Ok(lines)
 }
 
 /// The cells of a table with their types, in the order of its key. `-0` differs from `0` here. `kept` makes
@@ -103,6 +109,17 @@ pub async fn cells(
         }
     }
     Ok(lines)
+}
+
+/// A number in a workbook keeps its value, but not the zeros at its end.
+pub fn without_zeros(value: &mut sql::Value) {
+    if let sql::Value::Decimal(number) = value
+        && let text = number.to_string()
+        && text.contains('.')
+    {
+        let short = text.trim_end_matches('0').trim_end_matches('.');
+        *value = sql::Value::parse(short, &sql::Type::Decimal).expect("it is still a number");
+    }
 }
 
 /// Fails with the first line that differs.

@@ -14,6 +14,16 @@ pub struct Line {
 }
 
 impl Line {
+    /// Creates a line from UTF-8. If that `is_transcoded`, U+FFFD stands for bytes that the other
+    /// encoding lacks.
+    pub fn new(bytes: Vec<u8>, number: u64, is_transcoded: bool) -> Line {
+        let (is_damaged, text) = match String::from_utf8(bytes) {
+            Ok(text) => (is_transcoded && text.contains(char::REPLACEMENT_CHARACTER), text),
+            Err(error) => (true, String::from_utf8_lossy(error.as_bytes()).into_owned()),
+        };
+        Line { text, number, is_damaged }
+    }
+
     /// Returns the text without the line ending.
     pub fn content(&self) -> &str {
         self.text.trim_end_matches(['\r', '\n'])
@@ -23,6 +33,8 @@ impl Line {
 /// Reads lines that end with LF or CRLF, or with CR if the text has no LF.
 pub struct Lines {
     source: Box<dyn BufRead + Send>,
+    /// See [`Line::new`].
+    pub is_transcoded: bool,
     /// Whether a CR also ends a line.
     splits_at_cr: bool,
     /// The number of lines that have been read from the source.
@@ -34,7 +46,11 @@ pub struct Lines {
 impl Lines {
     /// Creates a line reader for UTF-8 text.
     pub fn new(source: Box<dyn BufRead + Send>) -> Lines {
-        Lines { source, splits_at_cr: false, read: 0, again: Vec::new() }
+        Lines { source, is_transcoded: false, splits_at_cr: false, read: 0, again: Vec::new() }
+    }
+
+    pub(super) fn transcoded(source: Box<dyn BufRead + Send>) -> Lines {
+        Lines { is_transcoded: true, ..Lines::new(source) }
     }
 
     /// Returns the next line, or `None` at the end of the input.
@@ -57,11 +73,7 @@ impl Lines {
             return Ok(None);
         }
         self.read += 1;
-        let (text, is_damaged) = match String::from_utf8(bytes) {
-            Ok(text) => (text, false),
-            Err(error) => (String::from_utf8_lossy(error.as_bytes()).into_owned(), true),
-        };
-        Ok(Some(Line { text, number: self.read, is_damaged }))
+        Ok(Some(Line::new(bytes, self.read, self.is_transcoded)))
     }
 
     /// Lets a CR end a line, even if the text also has LF.

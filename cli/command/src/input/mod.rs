@@ -1,7 +1,7 @@
 //! Reads text files in any encoding and with any line endings.
 //!
 //! ```text
-//! bytes ─ decode (byte-order mark, UTF-16, --encoding) ─► UTF-8 ─ Lines ─► numbered lines
+//! bytes ─ decode (byte-order mark, --encoding) ─► UTF-8 ─ Lines ─► numbered lines
 //! ```
 
 mod decode;

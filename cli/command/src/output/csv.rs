@@ -14,24 +14,38 @@ pub enum Reader {
     Exact,
     /// A spreadsheet, which runs a cell that looks like a formula.
     Spreadsheet,
-    /// A spreadsheet that expects tabs between the cells.
+    /// A program that needs the exact values, with tabs between them.
     Tabs,
 }
 
 /// Prints the column names.
 pub fn write_header(out: &mut dyn Write, headings: &[Heading], reader: Reader) -> io::Result<()> {
     let cells = headings.iter().map(|heading| Some(as_text(heading.name.clone(), reader)));
-    write_line(out, cells, reader)
+    write_line(out, cells, reader, false)
+}
+
+/// Whether each cell of a row has the name of a column, so that an import would doubt the row.
+pub fn looks_like_header(row: &[Value], headings: &[Heading]) -> bool {
+    let is_name = |value: &Value| match value {
+        Value::String(text) => headings.iter().any(|of| of.name.eq_ignore_ascii_case(text.trim())),
+        _ => false,
+    };
+    row.len() > 1 && row.iter().all(is_name)
 }
 
 /// Prints a row.
-pub fn write_row(out: &mut dyn Write, row: &[Value], reader: Reader) -> io::Result<()> {
+pub fn write_row(
+    out: &mut dyn Write,
+    row: &[Value],
+    headings: &[Heading],
+    reader: Reader,
+) -> io::Result<()> {
     let cell = |value: &Value| match value {
         Value::Null => None,
         number if is_finite_number(number) => Some(number.to_string()),
         other => Some(as_text(other.to_string(), reader)),
     };
-    write_line(out, row.iter().map(cell), reader)
+    write_line(out, row.iter().map(cell), reader, looks_like_header(row, headings))
 }
 
 fn is_finite_number(value: &Value) -> bool {
@@ -44,28 +58,47 @@ fn is_finite_number(value: &Value) -> bool {
     }
 }
 
-/// Whether a spreadsheet's cell for a value begins with an added apostrophe.
-pub fn is_guarded(value: &Value) -> bool {
-    matches!(value, Value::String(text) if as_text(text.clone(), Reader::Tabs).len() > text.len())
+/// For a spreadsheet, puts an apostrophe before text that could be read as a formula.
+fn as_text(text: String, reader: Reader) -> String {
+    let is_risky = || text.starts_with(['\t', '\r', '\n']) || begins_formula(&text).is_some();
+    if reader == Reader::Spreadsheet && is_risky() { format!("'{text}") } else { text }
 }
 
-/// For a spreadsheet, puts an apostrophe before text that could be read as a formula. Spreadsheets
-/// may skip invisible characters at the start of a cell.
-fn as_text(text: String, reader: Reader) -> String {
+/// Returns what follows the start of a formula. Spreadsheets may skip invisible characters before it.
+fn begins_formula(text: &str) -> Option<&str> {
     let is_invisible = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
-    let is_risky = || {
-        text.starts_with(['\t', '\r', '\n'])
-            || text.trim_start_matches(is_invisible).starts_with(FORMULA_STARTS)
+    text.trim_start_matches(is_invisible).strip_prefix(FORMULA_STARTS)
+}
+
+/// Checks a cell of a file that a spreadsheet may open. `row` is 0 for the header.
+///
+/// # Errors
+/// The spreadsheet would run the cell. An apostrophe would prevent that, but change the value.
+pub fn check_no_formula(value: &Value, column: &str, row: u64) -> io::Result<()> {
+    let Value::String(text) = value else { return Ok(()) };
+    // A lone sign and a signed number compute nothing.
+    let is_plain = |rest: &str| {
+        text.starts_with(['+', '-'])
+            && rest.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
     };
-    if reader != Reader::Exact && is_risky() { format!("'{text}") } else { text }
+    if begins_formula(text).is_none_or(is_plain) {
+        return Ok(());
+    }
+    let place = if row == 0 { "the header".into() } else { format!("row {row}") };
+    Err(io::Error::other(format!(
+        "{place}, column `{column}`: a spreadsheet would run this text as a formula\nHint: a file \
+         named .xlsx keeps it as text; \\copy … to FILE csv header writes it unchanged, and \
+         \\format spreadsheet with an apostrophe"
+    )))
 }
 
 /// Prints cells. `None` stands for NULL and becomes an empty cell. An empty string is written with
-/// quotes.
+/// quotes. With `adds_quotes`, so is the first cell that needs none.
 fn write_line(
     out: &mut dyn Write,
     cells: impl Iterator<Item = Option<String>>,
     reader: Reader,
+    mut adds_quotes: bool,
 ) -> io::Result<()> {
     let separator = if reader == Reader::Tabs { '\t' } else { ',' };
     for (column, cell) in cells.enumerate() {
@@ -75,7 +108,8 @@ fn write_line(
         let Some(cell) = cell else { continue };
         // Some spreadsheets also begin a new cell after a semicolon or a tab.
         let splits = reader == Reader::Spreadsheet && cell.contains([';', '\t']);
-        if splits || cell.is_empty() || cell.contains([separator, '"', '\n', '\r']) {
+        let needs_quotes = splits || cell.is_empty() || cell.contains([separator, '"', '\n', '\r']);
+        if needs_quotes || std::mem::take(&mut adds_quotes) {
             write!(out, "\"{}\"", cell.replace('"', "\"\""))?;
         } else {
             out.write_all(cell.as_bytes())?;

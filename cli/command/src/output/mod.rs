@@ -4,8 +4,8 @@
 //! |---|---|---|---|
 //! | `table` | a line with aligned columns | `NULL` | [`sql::Value`], control characters escaped |
 //! | `csv` | a line below a header | an empty cell | an empty string is `""` |
-//! | `spreadsheet` | as in CSV | an empty cell | an apostrophe before text that looks like a formula |
 //! | `tsv` | the same, with tabs | an empty cell | the same |
+//! | `spreadsheet` | as in CSV | an empty cell | an apostrophe before text that looks like a formula |
 //! | `json` | an object on one line | `null` | JSON values; NUMERIC, BYTES, dates … as strings |
 //! | `markdown` | a line with a bar between cells | `NULL` | as in a table, Markdown's characters escaped |
 //! | `insert` | a line in an INSERT statement | `NULL` | literals |
@@ -20,6 +20,7 @@
 //! its own line.
 //!
 //! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
+//! [`stdout`] does so for any format, if it leads to a terminal.
 
 pub mod changes;
 mod csv;
@@ -37,8 +38,9 @@ mod workbook;
 use self::parquet::Parquet;
 use crate::exit::Exit;
 use csv::Reader;
+pub use csv::check_no_formula;
 use escape::escape_message;
-pub use escape::{escape, escape_json};
+pub use escape::{Inert, escape, escape_json, stdout};
 use inserts::Inserts;
 use sql::{Row, Type, Value};
 use std::fmt;
@@ -76,7 +78,7 @@ pub const PAGE_ROWS: usize = 1_000;
 /// Prints a line to standard output. Exits the process if the output is closed.
 pub fn print_line(text: fmt::Arguments<'_>) {
     if let Err(error) = writeln!(io::stdout(), "{}", escape_message(&text.to_string())) {
-        std::process::exit(Exit::from(error).print().into());
+        crate::temporary::exit(Exit::from(error).print().into());
     }
 }
 
@@ -108,7 +110,6 @@ pub struct Printer<'w> {
     inserts: Inserts,
     parquet: Option<Parquet>,
     workbook: Option<Workbook>,
-    has_apostrophes: bool,
     rows: u64,
 }
 
@@ -126,13 +127,18 @@ impl<'w> Printer<'w> {
         let needs_names = matches!(style.format, RowFormat::Json | RowFormat::Parquet);
         let headings = if needs_names { json::distinct(headings) } else { headings };
         let (mut parquet, mut workbook) = (None, None);
+        if style.refuses_formulas && style.format != RowFormat::Xlsx {
+            headings
+                .iter()
+                .try_for_each(|of| check_no_formula(&of.name[..].into(), &of.name, 0))?;
+        }
         match style.format {
             RowFormat::Csv => csv::write_header(out, &headings, Reader::Exact)?,
             RowFormat::Spreadsheet => csv::write_header(out, &headings, Reader::Spreadsheet)?,
             RowFormat::Tsv => csv::write_header(out, &headings, Reader::Tabs)?,
             RowFormat::Xlsx => workbook = Some(Workbook::new(&headings)?),
             RowFormat::Markdown => markdown::write_header(out, &headings)?,
-            RowFormat::Parquet => parquet = Some(Parquet::new(&headings)?),
+            RowFormat::Parquet => parquet = Some(Parquet::new(&headings)),
             RowFormat::Table | RowFormat::Json | RowFormat::Insert => {}
         }
         let layout = match style.vertical {
@@ -153,7 +159,6 @@ impl<'w> Printer<'w> {
             inserts,
             parquet,
             workbook,
-            has_apostrophes: false,
             rows: 0,
         })
     }
@@ -164,18 +169,20 @@ impl<'w> Printer<'w> {
     /// The output cannot be written.
     pub fn row(&mut self, row: Row) -> io::Result<()> {
         self.rows += 1;
-        match self.style.format {
-            RowFormat::Csv => csv::write_row(self.out, &row, Reader::Exact),
-            RowFormat::Spreadsheet => csv::write_row(self.out, &row, Reader::Spreadsheet),
-            RowFormat::Tsv => {
-                if !self.has_apostrophes && row.iter().any(csv::is_guarded) {
-                    self.has_apostrophes = true;
-                    eprintln!(
-                        "meridian: note: in TSV, an apostrophe keeps texts such as =1 and -x from being formulas; CSV and xlsx keep them unchanged"
-                    );
-                }
-                csv::write_row(self.out, &row, Reader::Tabs)
+        if self.style.refuses_formulas {
+            if self.style.format == RowFormat::Xlsx {
+                workbook::check_returns(&row, &self.headings, self.rows)?;
+            } else {
+                let mut cells = row.iter().zip(&self.headings);
+                cells.try_for_each(|(value, of)| check_no_formula(value, &of.name, self.rows))?;
             }
+        }
+        match self.style.format {
+            RowFormat::Csv => csv::write_row(self.out, &row, &self.headings, Reader::Exact),
+            RowFormat::Spreadsheet => {
+                csv::write_row(self.out, &row, &self.headings, Reader::Spreadsheet)
+            }
+            RowFormat::Tsv => csv::write_row(self.out, &row, &self.headings, Reader::Tabs),
             RowFormat::Xlsx => self.workbook.as_mut().map_or(Ok(()), |file| file.row(&row)),
             RowFormat::Json => json::write_row(self.out, &self.headings, &row),
             RowFormat::Markdown => markdown::write_row(self.out, &row, &self.style.null),
@@ -425,10 +432,10 @@ mod tests {
     }
 
     #[test]
-    fn tsv_keeps_text_as_text() {
+    fn tsv_keeps_every_text() {
         let text = print(RowFormat::Tsv, rows());
         assert_eq!(text, "name\tn\n\"a, \"\"b\"\"\n\"\t7\n\"\"\t\n\t1000\n");
-        for (text, cell) in [("=1+1", "'=1+1"), ("a\t=1", "\"a\t=1\""), ("a, b", "a, b")] {
+        for (text, cell) in [("=1+1", "=1+1"), ("a\t=1", "\"a\t=1\""), ("a, b", "a, b")] {
             assert_eq!(line(RowFormat::Tsv, text), format!("{cell}\t-1"));
         }
     }

@@ -33,7 +33,7 @@ pub enum RowFormat {
     Insert,
     /// Write a Parquet file.
     Parquet,
-    /// Print cells between tabs: text that looks like a formula gets a leading apostrophe.
+    /// Print cells between tabs: a header, and one line per row.
     Tsv,
     /// Write an Excel workbook.
     Xlsx,
@@ -88,6 +88,8 @@ pub struct Style {
     pub dialect: Option<Dialect>,
     /// Whether they also set columns that are `GENERATED ALWAYS AS IDENTITY`.
     pub keeps_identities: bool,
+    /// Whether a value that would become a formula in a spreadsheet is an error.
+    pub refuses_formulas: bool,
 }
 
 impl<F: Into<RowFormat>> From<F> for Style {
@@ -101,6 +103,7 @@ impl<F: Into<RowFormat>> From<F> for Style {
             table: "result".into(),
             dialect: None,
             keeps_identities: false,
+            refuses_formulas: false,
         }
     }
 }

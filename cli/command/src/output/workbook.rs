@@ -1,8 +1,10 @@
 //! Writes results as an Excel workbook. Rows wait in a temporary file.
 //!
-//! No cell is a formula. A value that a spreadsheet would round is written as text.
+//! No value runs as a formula. A value that a spreadsheet would round is written as text. An empty
+//! text is `=""`, because a workbook has no other way to tell it from NULL.
 
 use super::Heading;
+use super::csv::looks_like_header;
 use rust_xlsxwriter::{Format, XlsxError};
 use sql::{Type, Value};
 use std::io::{self, Write};
@@ -79,6 +81,9 @@ impl Workbook {
         let time = time.filter(|(days, _)| DAYS.contains(&(days + EPOCH_DAY)));
         match (value, time, exact_number(value)) {
             (Value::Null, ..) => return Ok(()),
+            (Value::String(text), ..) if text.is_empty() => {
+                sheet.write_formula(self.rows, column, r#"="""#)
+            }
             (Value::Bool(truth), ..) => sheet.write_boolean(self.rows, column, *truth),
             (_, Some((days, format)), _) => {
                 sheet.write_number_with_format(self.rows, column, days + EPOCH_DAY, format)
@@ -90,11 +95,30 @@ impl Workbook {
     }
 }
 
+/// Checks that a row needs no formula, and that an import would read it back.
+pub fn check_returns(row: &[Value], headings: &[Heading], number: u64) -> io::Result<()> {
+    let lost = if row.iter().any(|value| matches!(value, Value::String(text) if text.is_empty())) {
+        "an empty text from NULL, without the formula =\"\""
+    } else if row.iter().all(Value::is_null) {
+        "a row of NULLs from a gap"
+    } else if looks_like_header(row, headings) {
+        "this row from its header"
+    } else {
+        return Ok(());
+    };
+    Err(io::Error::other(format!(
+        "row {number}: a workbook cannot tell {lost}\nHint: .parquet and .json keep it; to write the \
+         workbook anyway, redirect the query's output with --format xlsx, or use GoogleSQL's COPY … \
+         (FORMAT xlsx)"
+    )))
+}
+
 fn write_header(
     file: &mut rust_xlsxwriter::Workbook,
     headings: &[Heading],
 ) -> Result<(), XlsxError> {
     let sheet = file.add_worksheet_with_constant_memory()?.set_freeze_panes(1, 0)?;
+    sheet.set_formula_result_default("");
     let bold = Format::new().set_bold().set_num_format("@");
     for (heading, column) in headings.iter().zip(0..) {
         // A spreadsheet shows only `#` for a time in a narrow column.

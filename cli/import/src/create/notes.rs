@@ -4,11 +4,10 @@ use super::pass::Origin;
 use crate::columns::Target;
 use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{RawRow, RejectedRow};
-use crate::values::guess::{FLOAT_DIGITS, TypeGuess, is_data};
-use crate::values::numbers::{Notation, Number, is_digits, may_group, significant};
+use crate::values::guess::{TypeGuess, is_data};
+use crate::values::numbers::{Notation, Number, is_digits, may_group};
 use crate::values::parser::USUAL_NULLS;
 use crate::values::shape::Shape;
-use sql::json::{Json, Numbers};
 use sql::{Type, Value};
 use std::ops::Range;
 
@@ -56,7 +55,7 @@ pub struct ColumnNotes {
 
 /// How a value differs from its cell, worst first.
 enum Change {
-    /// The last digits are rounded, or a point separates thousands.
+    /// A large number may have been rounded by its writer, or a point separates thousands.
     Number,
     /// A sign is dropped or can have another meaning, as in `5%`, `1,250`, `(12)` and `2E5`.
     Notation,
@@ -68,15 +67,12 @@ impl Change {
     /// The change that a cell has, unless it equals the text of its value.
     fn of(cell: Cell<'_>, shape: Option<Shape>, value: &Value, number: f64) -> Option<Change> {
         let text = cell.text;
-        let is_rounded = matches!(value, Value::Float64(_))
-            && text.len() > FLOAT_DIGITS.0
-            && significant(text) != significant(&format!("{number:e}"));
         let is_huge = cell.kind == Kind::Word && number.abs() > 9e15 && text.contains('e');
         let is_grouped = matches!(shape, Some(Shape::Decimal))
             && may_group(text)
             && text.parse().is_ok_and(|plain: f64| (plain - number).abs() > 0.5);
         match shape {
-            _ if is_rounded || is_huge || is_grouped => Some(Change::Number),
+            _ if is_huge || is_grouped => Some(Change::Number),
             _ if matches!(cell.kind, Kind::Word | Kind::Decimal) => None,
             Some(Shape::Decimal) => {
                 matches!(text.as_bytes(), [.., b'.', b'1'..=b'9', b'0']).then_some(Change::Look)
@@ -102,14 +98,6 @@ fn has_zone(text: &str) -> bool {
     time.contains(['Z', '+', '-', '/']) || time.ends_with("UTC") || time.ends_with("GMT")
 }
 
-/// Finds a number that a JSON document has had rounded.
-fn rounded_number(document: &str) -> Option<&str> {
-    let words = document.split([',', ':', '[', ']', '}']).map(str::trim);
-    words.filter(|word| word.len() > FLOAT_DIGITS.0 && word.parse::<f64>().is_ok()).find(|word| {
-        Json::parse(word, Numbers::Exact).is_err() && Json::parse(document, Numbers::Exact).is_err()
-    })
-}
-
 impl ColumnNotes {
     pub fn add(&mut self, cell: Cell<'_>, shape: Option<Shape>, value: &Value, line: u64) {
         match value {
@@ -121,12 +109,6 @@ impl ColumnNotes {
             Value::Timestamp(_) if has_zone(cell.text) => self.zones.1 = true,
             Value::Timestamp(_) => drop(self.zones.0.get_or_insert(line)),
             Value::Bool(_) | Value::Date(_) | Value::Uuid(_) => {}
-            Value::Json(_) if self.changed[Change::Number as usize].is_none() => {
-                let rounded = rounded_number(cell.text).filter(|_| cell.kind != Kind::Text);
-                self.changed[Change::Number as usize] =
-                    rounded.map(|number| format!("{number} on line {line} is rounded to a float"));
-                return;
-            }
             _ => return,
         }
         let major = 1_u64.checked_shl(self.last.0 as u32).unwrap_or(0);

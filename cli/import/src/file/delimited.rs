@@ -1,12 +1,13 @@
 //! The rows of CSV and of sheets. Tells rows from the other lines that such files have.
 
 use super::cells::{Cell, Kind, shortened};
-use super::layout::{COMMENT, Layout, has_hash_in_cell, recognise};
+use super::layout::{COMMENT, Layout, has_hash_in_cell, has_separator, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
 use crate::values::guess::{is_data, is_number_or_truth, may_be};
 use command::input::Lines;
+use command::output::plural;
 use std::sync::Arc;
 
 pub struct DelimitedRows {
@@ -151,7 +152,7 @@ impl DelimitedRows {
             let has_more =
                 found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
             let mut has_other_cells = found < width || has_more;
-            if has_other_cells && record.breaks() == 0 && self.may_be_comment(&record.raw) {
+            if has_other_cells && record.breaks() == 0 && self.is_comment(&record.raw) {
                 remarks.add(COMMENT, record.line);
                 continue;
             }
@@ -168,7 +169,7 @@ impl DelimitedRows {
             let reason = if self.doubts_quotes && self.swallows_rows(&record) {
                 Some(swallowed(&record))
             } else {
-                has_other_cells.then(|| count(found, width))
+                has_other_cells.then(|| count(&record, width))
             };
             let Record { line, raw, cells, .. } = record;
             return match reason {
@@ -190,15 +191,13 @@ impl DelimitedRows {
             && !record.raw.starts_with('#')
     }
 
-    /// Among rows that begin like it, a line with other cells is a damaged row.
-    fn may_be_comment(&self, line: &str) -> bool {
-        line.starts_with('#') && !(self.has_hashes && has_hash_in_cell(line))
-    }
-
-    /// Whether a line that cannot be split into cells is a comment.
+    /// Whether a line that does not fit the header is a comment. With a separator, or among rows
+    /// that begin like it, it may be a damaged row.
     fn is_comment(&self, line: &str) -> bool {
-        let cells = line.split(char::from(self.layout.dialect.delimiter)).count();
-        self.may_be_comment(line) && cells < self.matched.column_indexes.len()
+        line.starts_with('#')
+            && !has_separator(line, self.layout.dialect)
+            && self.matched.column_indexes.len() > 1
+            && !(self.has_hashes && has_hash_in_cell(line))
     }
 
     /// Gives a sheet's row its number, the kinds of its cells, and the empty cells at its end.
@@ -209,7 +208,7 @@ impl DelimitedRows {
             *kind = match (*kind, &record.cells.text[range.clone()]) {
                 (Kind::Bare, "") => Kind::Bare,
                 (Kind::Bare, _) => Kind::Word,
-                (_, text) if loses_look_as_number(text) => Kind::Text,
+                (_, text) if text.is_empty() || loses_look_as_number(text) => Kind::Text,
                 (_, text) if self.is_for_new_table && is_number_or_truth(text) => Kind::Text,
                 _ => Kind::Bare,
             };
@@ -252,11 +251,30 @@ impl DelimitedRows {
         if !record.cells.iter().all(is_name) || record.cells.filled() != header.cells.filled() {
             return Ok(false);
         }
-        if header.cells.filled() == 1 && self.may_be_row(record) {
+        // An export marks such a row by quotes around one more cell. Another file that was appended
+        // has the same quotes as the header, or has them everywhere or nowhere.
+        let quotes =
+            |of: &Record| Vec::from_iter(of.cells.iter().map(|cell| cell.kind == Kind::Quoted));
+        let both = [quotes(record), quotes(header)];
+        let is_exact = record
+            .cells
+            .iter()
+            .zip(header.cells.iter())
+            .all(|(a, b)| bare(a.text) == b.text.trim());
+        let is_marked =
+            both[0] != both[1] && both.iter().any(|of| of.contains(&true) && of.contains(&false));
+        if (header.cells.filled() == 1 || is_marked) && self.may_be_row(record) {
             remarks.add("read as a row, although it equals the header", record.line);
             return Ok(false);
         }
         if record.cells.iter().zip(header.cells.iter()).all(is_same) {
+            if !is_exact && self.may_be_row(record) {
+                return Err(ReadError::File(format!(
+                    "line {0} can be a row, or the header in another case\n\
+                     Hint: put quotes around the first cell of a row; --omit-lines {0} leaves it out",
+                    record.line
+                )));
+            }
             remarks.add("skipped, because it repeats the header", record.line);
             return Ok(true);
         }
@@ -311,9 +329,12 @@ fn swallowed(record: &Record) -> String {
     )
 }
 
-fn count(found: usize, expected: usize) -> String {
-    let cells = if found == 1 { "cell" } else { "cells" };
-    format!(
-        "{found} {cells} where {expected} are expected\nHint: a text with a separator needs quotes"
-    )
+fn count(record: &Record, expected: usize) -> String {
+    let hint = if record.raw.starts_with('#') {
+        format!("if the line is a comment, --omit-lines {} leaves it out", record.line)
+    } else {
+        "a text with a separator needs quotes".into()
+    };
+    let found = plural(record.cells.spans.len(), "cell");
+    format!("{found} where {expected} are expected\nHint: {hint}")
 }

@@ -123,8 +123,7 @@ impl Document {
 
     fn text(&self, format: &Format, is_named_json: bool) -> io::Result<Reading> {
         let (bytes, progress) = self.source.read()?;
-        let (text, encoding) = decode(bytes, format.encoding)?;
-        let mut lines = Lines::new(text);
+        let (mut lines, encoding) = decode(bytes, format.encoding)?;
         if first_line_ends_with_cr(lines.peek()?.trim_ascii_start()) {
             lines.split_at_cr();
         }

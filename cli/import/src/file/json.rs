@@ -35,12 +35,13 @@ pub struct JsonValues {
     bytes: Box<dyn BufRead + Send>,
     line: u64,
     is_in_array: bool,
+    is_transcoded: bool,
 }
 
 impl JsonValues {
     pub fn new(lines: Lines) -> JsonValues {
-        let (bytes, read) = lines.into_rest();
-        JsonValues { bytes, line: read + 1, is_in_array: false }
+        let (is_transcoded, (bytes, read)) = (lines.is_transcoded, lines.into_rest());
+        JsonValues { bytes, line: read + 1, is_in_array: false, is_transcoded }
     }
 
     /// Skips to the next value, and returns whether there is one.
@@ -81,9 +82,8 @@ impl JsonValues {
             }
         }
         self.line += value.iter().filter(|byte| **byte == b'\n').count() as u64;
-        let is_damaged = str::from_utf8(&value).is_err();
-        let text = String::from_utf8_lossy(&value).replace(['\n', '\r'], " ");
-        Ok(Line { text, number, is_damaged })
+        let line = Line::new(value, number, self.is_transcoded);
+        Ok(Line { text: line.text.replace(['\n', '\r'], " "), ..line })
     }
 }
 

@@ -4,7 +4,8 @@
 //! that yields them. For a new table, the separator is the one that gives most lines the same number
 //! of cells, and the header is the first line that fills them. Lines above the header are a title.
 //!
-//! A line that begins with `#` is a comment only if it lacks the table's number of cells.
+//! A line that begins with `#` is a comment only if it lacks the table's number of cells. Unless a
+//! header follows, it must also lack the separator.
 
 use super::cells::{Cell, shortened};
 use super::document::unreadable;
@@ -59,8 +60,8 @@ pub struct Guess {
 struct Head {
     lines: Vec<Line>,
     dialects: Vec<Dialect>,
-    /// The numbers of the comments, which `lines` lacks.
-    comments: Vec<u64>,
+    /// The comments, which `lines` lacks.
+    comments: Vec<Line>,
 }
 
 impl Head {
@@ -132,12 +133,26 @@ impl Head {
                 || usual.is_none_or(|usual| count(&usual) < 2);
             leading.retain(|line| {
                 let is_comment = line.text.starts_with('#') && !has_rows && !fits(width(line));
-                self.comments.extend(is_comment.then_some(line.number));
+                self.comments.extend(is_comment.then(|| line.clone()));
                 !is_comment
             });
         }
         let blank = leading.iter().take_while(|line| line.content().trim().is_empty()).count();
         self.lines.splice(..0, leading.drain(blank..));
+    }
+
+    /// The numbers of the comments.
+    ///
+    /// # Errors
+    /// The file has no header, so a comment with a separator may be a row.
+    fn comments(&self, dialect: Dialect, has_header: bool) -> Result<Vec<u64>, String> {
+        match self.comments.iter().find(|line| !has_header && has_separator(&line.text, dialect)) {
+            Some(Line { number, .. }) => Err(format!(
+                "line {number} can be a comment, or a row with other cells than the rest\n\
+                 Hint: --skip-lines {number} leaves it out"
+            )),
+            None => Ok(self.comments.iter().map(|line| line.number).collect()),
+        }
     }
 
     /// The record that starts at the line with this index. It is empty if the line is invalid.
@@ -257,6 +272,12 @@ pub fn has_hash_in_cell(line: &str) -> bool {
     line.strip_prefix('#').is_some_and(|rest| rest.starts_with(char::is_alphanumeric))
 }
 
+/// Whether a line has a separator that is followed by more. Spreadsheets add some to each line.
+pub fn has_separator(line: &str, dialect: Dialect) -> bool {
+    let separator = char::from(dialect.delimiter);
+    line.trim_end_matches([separator, '\r', '\n']).contains(separator)
+}
+
 fn first_record(lines: &[Line], dialect: Dialect) -> Result<Record, String> {
     let mut text = Lines::new(Box::new(Cursor::new([])));
     // A header that cannot be decoded is still recognised by its other names.
@@ -277,12 +298,12 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     let format = &head.with_places(format, columns)?;
     let given = Some(format.columns.clone()).filter(|names| !names.is_empty());
     let found = if format.no_header { None } else { head.find_header(format, columns) };
-    let comments = head.comments.clone();
     let (layout, skipped) = match found {
         Some((index, dialect)) => {
             let header = head.record(index, dialect);
             let names = given.unwrap_or_else(|| header.cells.texts());
             let above = (0..index).map(|above| head.record(above, dialect)).collect();
+            let comments = head.comments(dialect, true)?;
             let skipped = index + header.breaks() as usize + 1;
             (Layout { dialect, header: Some(header), above, names, comments }, skipped)
         }
@@ -296,6 +317,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             let skips_blanks =
                 (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
             let dialect = Dialect { skips_blanks, ..dialect };
+            let comments = head.comments(dialect, false)?;
             (Layout { dialect, header: None, above: Vec::new(), names: names.clone(), comments }, 0)
         }
         None => {
@@ -328,7 +350,8 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     let has_years = header::names_years(&record, &records[below..]);
     let title =
         records.into_iter().find(|above| above.line < record.line && above.cells.filled() > 1);
-    Ok(Guess { dialect, first: record, has_years, title, comments: head.comments })
+    let comments = head.comments(dialect, !format.no_header)?;
+    Ok(Guess { dialect, first: record, has_years, title, comments })
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.

@@ -84,7 +84,9 @@ impl Workbook {
         let (mut width, mut words, mut has_pair) = (0, Vec::new(), false);
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
             let (row, column) = cell.pos;
-            if let (DataRef::Empty, Some(formula)) = (&cell.value, &cell.formula)
+            // Programs write a missing value as an empty text too, so only this formula is one.
+            let empty_text = cell.formula.clone().filter(|formula| formula == r#""""#);
+            if let (DataRef::Empty, Some(formula), None) = (&cell.value, &cell.formula, &empty_text)
                 && u64::from(row) >= format.skip_lines
                 && !format.omit_lines.contains(&(u64::from(row) + 1))
             {
@@ -94,7 +96,7 @@ impl Workbook {
                     u64::from(row) + 1
                 ));
             }
-            let Some(text) = spelled(&cell.value) else { continue };
+            let Some(text) = empty_text.or_else(|| spelled(&cell.value)) else { continue };
             if last >= Some((row, column)) || row >= SHEET_SIZE.0 || column >= SHEET_SIZE.1 {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }

@@ -25,8 +25,8 @@ pub struct Source {
     pub indexes: Vec<SourceIndex>,
     pub references: Vec<Reference>,
     pub rows: u64,
-    /// The number of further rows, which are [too large](is_too_large).
-    pub too_large: u64,
+    /// The number of the first row with a value that no column can hold.
+    pub too_large: Option<u64>,
 }
 
 /// What the values of a column allow.
@@ -78,9 +78,12 @@ impl Source {
     pub fn read(file: &Connection, object: Object) -> Result<Source> {
         let columns = schema::columns(file, &object.name)?;
         let mut contents: Vec<Contents> = columns.iter().map(Contents::new).collect();
-        let mut rows = 0;
-        let too_large = scan(file, &object.name, |row, values| {
+        let (mut rows, mut too_large) = (0, None);
+        scan(file, &object.name, |row, values| {
             rows += 1;
+            if values.iter().any(|value| bytes_of(*value).len() > CELL_BYTES_MAX) {
+                too_large.get_or_insert(row);
+            }
             contents.iter_mut().zip(values).for_each(|(of, value)| of.add(*value, row));
         })?;
         for (column, contents) in columns.iter().zip(&mut contents) {
@@ -179,31 +182,17 @@ fn links(sources: &[Source]) -> Vec<(Place, Place)> {
     links
 }
 
-/// Visits the rows with their numbers. Skips those that are too large, and returns their count.
-fn scan(
-    file: &Connection,
-    table: &str,
-    mut visit: impl FnMut(u64, &[ValueRef<'_>]),
-) -> Result<u64> {
+/// Visits the rows with their numbers.
+fn scan(file: &Connection, table: &str, mut visit: impl FnMut(u64, &[ValueRef<'_>])) -> Result<()> {
     let mut query = file.prepare(&schema::rows_of(table))?;
     let width = query.column_count();
     let mut rows = query.query([])?;
-    let (mut number, mut skipped) = (0, 0);
+    let mut number = 0;
     while let Some(row) = rows.next()? {
         number += 1;
-        let values = schema::values(row, width)?;
-        if is_too_large(&values) {
-            skipped += 1;
-        } else {
-            visit(number, &values);
-        }
+        visit(number, &schema::values(row, width)?);
     }
-    Ok(skipped)
-}
-
-/// Whether a row has a value that no column can hold.
-pub fn is_too_large(values: &[ValueRef<'_>]) -> bool {
-    values.iter().any(|value| bytes_of(*value).len() > CELL_BYTES_MAX)
+    Ok(())
 }
 
 /// The bytes of a text or a blob.

@@ -27,6 +27,7 @@ use tokio::sync::mpsc;
 pub const MAGIC: &[u8] = b"SQLite format 3\0";
 /// A batch ends when its texts and bytes reach this size.
 const BATCH_BYTES: usize = 2 << 20;
+const ONE_TABLE: &str = "--table NAME imports another table alone";
 
 /// Whether this is a regular file of SQLite.
 pub fn is_database(path: &Path) -> bool {
@@ -72,7 +73,8 @@ pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -
 
 fn list_left_out(plan: &Plan, options: &Options) {
     let shown = options.file.display();
-    plan.left_out.iter().for_each(|item| eprintln!("{shown}: not imported: {item}"));
+    let items = plan.unreadable.iter().chain(&plan.left_out);
+    items.for_each(|item| eprintln!("{shown}: not imported: {item}"));
 }
 
 /// Plans the import, and refuses it before any change if it cannot begin.
@@ -94,9 +96,14 @@ async fn prepare(database: &Arc<Database>, options: &Options) -> Result<(Connect
         apart(&options.file, examine).await?.map_err(|reason| options.failure(reason))?;
     if plan.tables.is_empty() {
         list_left_out(&plan, options);
-        let name = loading.table.as_deref().filter(|_| plan.left_out.is_empty());
+        let name =
+            loading.table.as_deref().filter(|_| plan.left_out.len() + plan.unreadable.len() == 0);
         let name = name.unwrap_or("that can be imported");
         return Err(options.failure(format!("has no table {name}")));
+    }
+    // In a temporary universe, a query for the missing table fails, and nothing is lost.
+    if let Some(table) = plan.unreadable.first().filter(|_| !options.is_temporary) {
+        return Err(options.failure(format!("cannot read {table}\nHint: {ONE_TABLE}")));
     }
     let catalog = database.catalog().await;
     if let Some(table) = plan.tables.iter().find_map(|of| catalog.find(&of.columns.table)) {
@@ -149,9 +156,6 @@ fn send_rows(
     let (mut batch, mut bytes, mut number) = (Batch::default(), 0, 0);
     while let Some(row) = rows.next().map_err(unreadable)? {
         let given = schema::values(row, table.source_columns.len()).map_err(unreadable)?;
-        if contents::is_too_large(&given) {
-            continue;
-        }
         number += 1;
         let mut values = Row::with_capacity(targets.len());
         for (value, target) in given.into_iter().zip(targets) {

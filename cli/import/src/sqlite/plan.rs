@@ -2,7 +2,7 @@
 
 use super::contents::{Source, follow_parents};
 use super::schema::{self, Reference, SourceColumn, SourceIndex};
-use super::{types, unreadable};
+use super::{ONE_TABLE, types, unreadable};
 use crate::columns::{Columns, Target, identifier, native_identifier};
 use crate::create::names::{quoted, unused_name};
 use crate::create::{identity, set_key, statement};
@@ -27,7 +27,10 @@ pub struct Plan {
     pub additions: Vec<(String, String)>,
     /// Changed names and types.
     pub remarks: Vec<String>,
+    /// The parts of the schema that have no translation.
     pub left_out: Vec<String>,
+    /// The tables that need a function, a collation or a module of their program.
+    pub unreadable: Vec<String>,
     /// The names of the tables and indexes, in lower case.
     taken: HashSet<String>,
     has_extensions: bool,
@@ -55,6 +58,14 @@ impl Plan {
     pub fn of(file: &Connection, only: Option<&str>, has_extensions: bool) -> Result<Plan, String> {
         let mut plan = Plan { has_extensions, ..Plan::default() };
         let mut sources = plan.read(file, only).map_err(unreadable)?;
+        if let Some((row, of)) =
+            sources.iter().find_map(|of| Some((of.too_large?, &of.object.name)))
+        {
+            return Err(format!(
+                "row {row} of table {of} has a value of more than {CELL_BYTES_MAX} bytes, which no \
+                 column holds\nHint: {ONE_TABLE}"
+            ));
+        }
         follow_parents(file, &mut sources).map_err(unreadable)?;
         let names: Vec<&str> = sources.iter().map(|source| &source.object.name[..]).collect();
         let names = new_names(&names, |_| "data".into(), has_extensions, &mut plan.taken);
@@ -86,14 +97,19 @@ impl Plan {
         let mut sources = Vec::new();
         for object in objects {
             let description = format!("{} {}", object.kind, object.name);
-            match (object.kind == "table").then(|| Source::read(file, object)) {
+            let is_virtual = object.kind == "virtual table";
+            match (object.kind == "table" || is_virtual).then(|| Source::read(file, object)) {
                 None => self.left_out.push(description),
-                Some(Ok(source)) => sources.push(source),
-                // The file is intact, but the table needs a function or collation of its program.
+                Some(Ok(source)) => {
+                    self.left_out
+                        .extend(is_virtual.then(|| format!("{description}; its rows are copied")));
+                    sources.push(source);
+                }
+                // The file is intact, but the table needs a part of its program.
                 Some(Err(error))
                     if matches!(error.sqlite_error_code(), None | Some(ErrorCode::Unknown)) =>
                 {
-                    self.left_out.push(format!("{description}: {error}"));
+                    self.unreadable.push(format!("{description}: {error}"));
                 }
                 Some(Err(error)) => return Err(error),
             }
@@ -102,14 +118,9 @@ impl Plan {
     }
 
     fn add_table(&mut self, source: &Source, table: String, last_increment: i64) {
-        let Source { object, key, rows, too_large, .. } = source;
+        let Source { object, key, rows, .. } = source;
         if table != object.name {
             self.remarks.push(format!("table {} is named {table}", object.name));
-        }
-        if *too_large > 0 {
-            self.left_out.push(format!(
-                "{too_large} of the rows of {table}: a value has more than {CELL_BYTES_MAX} bytes"
-            ));
         }
         let targets = self.targets(&table, source);
         let mut clauses: Vec<Option<String>> = source

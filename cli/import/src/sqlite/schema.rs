@@ -62,7 +62,8 @@ pub fn objects(file: &Connection) -> Result<Vec<Object>> {
 }
 
 pub fn columns(file: &Connection, table: &str) -> Result<Vec<SourceColumn>> {
-    let query = "SELECT name, type, [notnull], dflt_value, pk, hidden FROM pragma_table_xinfo(?)";
+    let query = "SELECT name, type, [notnull], dflt_value, pk, hidden \
+        FROM pragma_table_xinfo(?) WHERE hidden != 1"; // 1 marks the arguments of a virtual table
     all(file, query, [table], |row| {
         Ok(SourceColumn {
             name: row.get(0)?,

@@ -1,7 +1,7 @@
 //! Guesses types from cells, whatever their notation turns out to be.
 
 use super::dates::{Moment, ORDERS};
-use super::numbers::{self, Notation, Number};
+use super::numbers::{self, Kept, Notation, Number};
 use super::parser::{USUAL_NULLS, truth};
 use super::shape::Shape;
 use crate::columns::Target;
@@ -38,6 +38,8 @@ pub struct TypeGuess {
     has_values: bool,
     has_nested: bool,
     has_nan: bool,
+    /// Whether a FLOAT64 would show a number with fewer digits.
+    has_long_float: bool,
     /// The currency or percent sign of the numbers so far.
     unit: Option<&'static str>,
     /// The texts, such as `NA`, that are NULL unless the column is a STRING.
@@ -61,6 +63,7 @@ impl TypeGuess {
             has_values: false,
             has_nested: false,
             has_nan: false,
+            has_long_float: false,
             unit: None,
             null_texts: Vec::new(),
             prefers_comma,
@@ -80,7 +83,14 @@ impl TypeGuess {
         if !is_counted && self.possible.len() <= 1 && !cell.text.is_empty() {
             self.later_lead += if shape.is_some() && cell.kind != Kind::Text { 1 } else { -1 };
         }
-        if is_counted || self.shapes & bit == 0 && !self.possible.is_empty() {
+        // The shape does not tell whether a float keeps so many digits.
+        let may_lose_digits = || {
+            matches!(shape, Some(Shape::Decimal | Shape::Float))
+                && cell.text.len() > FLOAT_DIGITS.0 + 1
+                && self.possible.contains(&Type::Float64)
+                && Kept::of(cell.text) != Kept::Digits
+        };
+        if is_counted || self.shapes & bit == 0 && !self.possible.is_empty() || may_lose_digits() {
             self.examine(cell, bit, line, options);
         }
     }
@@ -117,6 +127,9 @@ impl TypeGuess {
         self.has_values = true;
         self.has_nested |= cell.kind == Kind::Nested;
         self.possible.retain(|candidate| suggests(cell, *candidate, self.prefers_comma));
+        self.has_long_float |= text.len() > FLOAT_DIGITS.0
+            && self.possible.contains(&Type::Float64)
+            && reading(cell, self.prefers_comma).is_some_and(|of| Kept::of(&of) != Kept::Digits);
         if self.possible.iter().any(|of| matches!(of, Type::Int64 | Type::Float64 | Type::Numeric))
             && let Some(unit) = Number::of(text).unit
             && *self.unit.get_or_insert(unit) != unit
@@ -139,12 +152,21 @@ impl TypeGuess {
     /// Adds the cells of the same column in another file, as far as they decide the type.
     pub fn unite(&mut self, other: &TypeGuess) {
         self.possible.retain(|candidate| other.possible.contains(candidate));
+        // 5% is read as 5, which would not compare with another file's 0.05.
+        if self.has_values && other.has_values && self.has_percents() != other.has_percents() {
+            self.possible.clear();
+        }
+        self.has_long_float |= other.has_long_float;
         self.has_values |= other.has_values;
         self.has_nested |= other.has_nested;
         self.has_nan |= other.has_nan;
         if other.unit.is_some_and(|unit| *self.unit.get_or_insert(unit) != unit) {
             self.possible.clear();
         }
+    }
+
+    pub fn has_percents(&self) -> bool {
+        self.unit == Some("%")
     }
 
     /// Whether all cells are empty, or texts such as `NA`.
@@ -160,6 +182,11 @@ impl TypeGuess {
     pub fn data_type(&self) -> Type {
         match self.possible.first() {
             _ if !self.has_values && self.has_nan => Type::Float64,
+            Some(Type::Float64)
+                if self.has_long_float && self.possible.contains(&Type::Numeric) =>
+            {
+                Type::Numeric
+            }
             Some(best) if self.has_values && (*best != Type::Json || self.has_nested) => *best,
             _ => Type::String(None),
         }
@@ -271,14 +298,11 @@ fn suggests_number(cell: Cell<'_>, candidate: Type, prefers_comma: bool) -> bool
     let is_whole =
         is_whole && !(Number::of(text).notation() == Some(Notation::Either) && text.contains('.'));
     let is_money = unit.is_some_and(|unit| unit != "%");
-    let mantissa = digits.split(['e', 'E']).next().unwrap_or_default().replace('.', "");
-    let significant = mantissa.trim_matches('0').len();
     match candidate {
         Type::Int64 if !is_whole => false,
         Type::Float64 if is_money => false,
-        Type::Float64 if significant > if is_whole { FLOAT_DIGITS.0 } else { FLOAT_DIGITS.1 } => {
-            false
-        }
+        Type::Float64 if is_whole && numbers::significant(digits).len() > FLOAT_DIGITS.0 => false,
+        Type::Float64 if Kept::of(&plain) == Kept::Part => false,
         _ => Value::parse(&plain, &candidate).is_ok(),
     }
 }
@@ -286,12 +310,8 @@ fn suggests_number(cell: Cell<'_>, candidate: Type, prefers_comma: bool) -> bool
 fn is_array_of(text: &str, element: Element) -> bool {
     use serde_json::Value as Json;
     let Ok(Json::Array(elements)) = serde_json::from_str(text) else { return false };
-    let is_rounded = |word: &str| {
-        let digits = word.trim().trim_start_matches('-');
-        digits.len() > FLOAT_DIGITS.0
-            && numbers::is_digits(digits)
-            && !digits.parse().is_ok_and(|whole: u64| whole <= 1 << f64::MANTISSA_DIGITS)
-    };
+    let is_rounded =
+        |word: &str| word.trim().parse::<f64>().is_ok() && Kept::of(word.trim()) == Kept::Part;
     if element == Element::Float64 && text.split(['[', ',', ']']).any(is_rounded) {
         return false;
     }

@@ -2,6 +2,7 @@
 
 use super::error::CellError;
 use super::guess::FLOAT_DIGITS;
+use sql::Value;
 use sql::json::{Json, Numbers};
 
 /// The signs that can stand before or after a number. They do not change its value.
@@ -168,14 +169,63 @@ pub fn significant(text: &str) -> String {
     mantissa.filter(char::is_ascii_digit).collect::<String>().trim_matches('0').to_owned()
 }
 
+/// Whether a float has made another whole number of a text, or 0 of a tiny one. A fraction just
+/// becomes the nearest float.
+pub fn is_lost_in(value: &Value, text: &str) -> bool {
+    let (float, digits) = match *value {
+        Value::Float64(float) => (float, f64::MANTISSA_DIGITS),
+        Value::Float32(float) => (float.into(), f32::MANTISSA_DIGITS),
+        _ => return false,
+    };
+    if float == 0.0 {
+        return !significant(text).is_empty();
+    }
+    let unsigned = text.trim().trim_start_matches(['-', '+']);
+    let whole = unsigned.strip_suffix(".0").unwrap_or(unsigned);
+    float.abs() >= (1_u64 << digits) as f64
+        && is_digits(whole)
+        && significant(whole) != significant(&format!("{float:.0}"))
+        && significant(whole) != significant(&value.to_string())
+}
+
+/// What a FLOAT64 keeps of a number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kept {
+    /// The float is shown with the same digits.
+    Digits,
+    /// The number is a float with more digits than it needs, as C prints 0.10000000000000001.
+    Float,
+    /// The number has digits that the float lacks.
+    Part,
+}
+
+impl Kept {
+    /// Examines a number in SQL notation.
+    pub fn of(plain: &str) -> Kept {
+        let (digits, float) = (significant(plain), plain.parse().unwrap_or(f64::NAN));
+        if digits.is_empty()
+            || float.is_normal() && digits.len() <= FLOAT_DIGITS.0
+            || digits == significant(&format!("{float:e}"))
+        {
+            Kept::Digits
+        } else if plain.contains('.')
+            && digits.len() <= FLOAT_DIGITS.1
+            && digits == significant(&format!("{float:.*e}", digits.len() - 1))
+        {
+            Kept::Float
+        } else {
+            Kept::Part
+        }
+    }
+}
+
 /// Respells a document whose floats have up to 17 digits, as C prints them. Returns `None` if the
 /// document is invalid, or if one of its numbers has more digits than a float.
 pub fn with_shortest_floats(document: &str) -> Option<String> {
     fn has_only_floats(json: &Json) -> bool {
         match json {
             Json::Number(text) => {
-                text.contains('.') && significant(text).len() <= FLOAT_DIGITS.1
-                    || Json::parse(text, Numbers::Exact).is_ok()
+                Kept::of(text) == Kept::Float || Json::parse(text, Numbers::Exact).is_ok()
             }
             Json::Array(elements) => elements.iter().all(has_only_floats),
             Json::Object(members) => members.values().all(has_only_floats),

@@ -8,7 +8,7 @@
 use super::bytes;
 use super::dates::{self, Moment};
 use super::error::CellError;
-use super::numbers::{self, DECIMAL, Notation, Number};
+use super::numbers::{self, DECIMAL, Kept, Notation, Number};
 use super::survey::Survey;
 use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{Input, Remarks};
@@ -95,6 +95,15 @@ impl CellParser {
     /// # Errors
     /// Returns why the cell cannot be converted, and which option would help.
     pub fn read(&self, cell: Cell<'_>, column: usize) -> Result<Value, String> {
+        let value = self.convert(cell, column)?;
+        if numbers::is_lost_in(&value, cell.text) && !self.options().truncate {
+            let text = shortened(cell.text);
+            return Err(format!("'{text}' would become {value}\nHint: --truncate allows that"));
+        }
+        Ok(value)
+    }
+
+    fn convert(&self, cell: Cell<'_>, column: usize) -> Result<Value, String> {
         let target = &self.input.columns.targets[column];
         let data_type = target.data_type;
         let text = cell.text;
@@ -117,6 +126,16 @@ impl CellParser {
                 (true, "") => Err("is empty, which means NULL, but the column is NOT NULL".into()),
                 (true, _) => Err(format!("'{text}' means NULL, but the column is NOT NULL")),
             };
+        }
+        if self.options().keeps_digits
+            && data_type == Type::Float64
+            && text.parse::<f64>().is_ok()
+            && Kept::of(text) == Kept::Part
+        {
+            return Err(format!(
+                "another file makes the column FLOAT64, which would round {text}\nHint: read each \
+                 file alone"
+            ));
         }
         if self.may_be_sql(cell, data_type)
             && let Ok(value) = target.dialect.read(text, &data_type)

@@ -159,8 +159,8 @@ impl Survey {
         let has_points = self.columns.iter().any(|other| other.point.is_some());
         let comma = self.columns.iter().find_map(|other| other.comma.as_ref());
         match (number.has_comma(), is_whole, comma) {
-            (true, true, _) => Ok('.'),
-            (true, false, _) => refuse("the comma can separate decimals or thousands".into()),
+            (true, true, None) if has_points || !self.has_semicolons => Ok('.'),
+            (true, ..) => refuse("the comma can separate decimals or thousands".into()),
             (false, false, Some(comma)) if !has_points => refuse(format!(
                 "the point can separate thousands, since {comma} has a decimal comma"
             )),
@@ -174,29 +174,12 @@ impl Survey {
         &'s self,
         targets: &'s [Target],
     ) -> impl Iterator<Item = (String, u64)> + 's {
-        let has_commas = self.columns.iter().any(|column| column.comma.is_some());
-        self.columns.iter().zip(targets).filter_map(
-            move |(column, Target { name, data_type, .. })| match (
-                &column.point,
-                &column.comma,
-                &column.either,
-            ) {
-                (None, Some(comma), Some(_)) if *data_type != Type::Int64 => Some((
-                    format!("'{}' gives column {name} a decimal comma", comma.text),
-                    comma.line,
-                )),
-                (None, None, Some(either))
-                    if has_commas && *data_type == Type::Int64 && either.text.contains(',') =>
-                {
-                    let text = format!(
-                        "the comma in '{}' separates thousands, unlike that of other columns",
-                        either.text
-                    );
-                    Some((text, either.line))
-                }
-                _ => None,
-            },
-        )
+        self.columns.iter().zip(targets).filter_map(|(column, Target { name, data_type, .. })| {
+            let is_in_doubt =
+                column.point.is_none() && column.either.is_some() && *data_type != Type::Int64;
+            let comma = column.comma.as_ref().filter(|_| is_in_doubt)?;
+            Some((format!("'{}' gives column {name} a decimal comma", comma.text), comma.line))
+        })
     }
 
     /// Checks that a column's numbers have one unit. Amounts of money may omit theirs.

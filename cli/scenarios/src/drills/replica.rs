@@ -195,7 +195,7 @@ async fn restore(database: &Database, at: Timestamp) -> Result<Arc<Database>, Er
     }
     let snapshot = database.client().snapshot(TimestampBound::ReadTimestamp(at))?;
     let catalog = snapshot.scan_all(&sql::catalog::store::rows_range(prefix)).await?;
-    let saved = SavedDatabase { prefix, catalog, at };
+    let saved = SavedDatabase { prefix, catalog, at, settings: Default::default() };
     let rows = snapshot.scan_all(&saved.range()).await?;
     databases.restore(&saved, rows.into_iter().map(Ok), "restored", &|_| {}).await?;
     databases.open("restored").await

@@ -10,11 +10,12 @@ use super::{Shell, ShellError};
 use clap::Parser;
 use clap::error::ContextKind;
 use command::exit::Exit;
+use command::interrupt::ctrl_c;
 use command::output::{RowFormat, plural, print_line, print_message};
 use import::{Options, import};
 use options::{Layout, import_flags, layout};
 use sql::catalog::{Column, Dialect};
-use sql::{PartKind, parts_in, read_name};
+use sql::{PartKind, Session, Type, parts_in, read_name};
 use std::fmt;
 
 const USAGE: &str = "write \\copy TABLE from FILE [OPTIONS], \\copy TABLE to FILE [OPTIONS] or \
@@ -113,7 +114,13 @@ async fn export(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellErr
         }
     };
     let mut settings = match layout(request.form, &path, written)? {
-        Layout::Own(format) => shell.settings.for_export(format, table),
+        Layout::Own { format, is_named } => {
+            let mut settings = shell.settings.for_export(format, table);
+            if !is_named {
+                settings.refuse_formulas();
+            }
+            settings
+        }
         Layout::Delimited(file) => {
             let mut settings = shell.settings.for_export(RowFormat::Csv, None);
             settings.copy = Some(file);
@@ -137,6 +144,7 @@ fn summary(shell: &Shell) -> fn(fmt::Arguments<'_>) {
 async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError> {
     let dialect = shell.database.dialect();
     let table = read_name(dialect, request.subject);
+    shell.check_loaded(&table)?;
     let listed = request.columns.map_or(Vec::new(), |list| names(list, dialect));
     let places =
         if listed.is_empty() { columns(shell, &table, false).await } else { listed.clone() };
@@ -147,11 +155,22 @@ async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError
             .map(|flags| flags.into_iter().chain(["--".into(), path.clone()]).collect()),
         (Form::Command, None) => return Err(ShellError::command(USAGE)),
         (Form::Command, Some(words)) => match &words[..] {
-            [only] => (format_of(only).is_some() || !rows::is_text(only, &places)).then_some(words),
+            [only] if format_of(only).is_some() => Some(words),
+            [only] => {
+                let catalog = shell.session.catalog().await;
+                let takes_text = |name: &str| {
+                    let table = catalog.find(&table)?;
+                    let column = &table.columns()[table.column(name).ok()?];
+                    Some(matches!(column.data_type, Type::String(_) | Type::Bytes(_)))
+                };
+                let described = |name: &String| (name.clone(), takes_text(name) == Some(true));
+                let columns = Vec::from_iter(places.iter().map(described));
+                (!rows::is_text(only, &columns)?).then_some(words)
+            }
             _ => (path.starts_with('-') || written.starts_with('-')).then_some(words),
         },
     };
-    if let Some(words) = import_words {
+    let done = if let Some(words) = import_words {
         let mut options = import_options(&table, words)?;
         options.headings = shell.headings.clone();
         if !listed.is_empty() {
@@ -160,11 +179,51 @@ async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError
         if request.form == Form::DuckDb {
             options.set_places(places);
         }
-        return import_with(shell, &options, request.form).await;
-    }
-    let count = rows::load(shell, &options::parsed(written)?, &path, &table, &listed).await?;
-    summary(shell)(format_args!("{} copied into {table}", plural(count, "row")));
+        if options.needs_batches() {
+            return import_with(shell, &options).await;
+        }
+        let copy = async |session: &mut Session| {
+            import::copy(session, &options).await.map_err(|exit| failure(exit, request.form))
+        };
+        atomically(&mut shell.session, copy).await?
+    } else {
+        let file = options::parsed(written)?;
+        let copy =
+            async |session: &mut Session| rows::load(session, &file, &path, &table, &listed).await;
+        format!(
+            "{} copied into {table}",
+            plural(atomically(&mut shell.session, copy).await?, "row")
+        )
+    };
+    summary(shell)(format_args!("{done}"));
     Ok(())
+}
+
+/// Runs a load as one statement: in its own transaction, or under a savepoint of the open one.
+async fn atomically<T>(
+    session: &mut Session,
+    load: impl AsyncFnOnce(&mut Session) -> Result<T, ShellError>,
+) -> Result<T, ShellError> {
+    let failed = |error| ShellError::statement(&error, "");
+    let (begin, keep, undo): (_, _, &[&str]) = if session.in_transaction() {
+        ("SAVEPOINT copy", "RELEASE copy", &["ROLLBACK TO copy", "RELEASE copy"])
+    } else {
+        ("BEGIN", "COMMIT", &["ROLLBACK"])
+    };
+    session.execute(begin).await.map_err(failed)?;
+    let loaded = tokio::select! {
+        loaded = load(session) => loaded,
+        () = ctrl_c() => Err(ShellError::Interrupted),
+    };
+    if loaded.is_ok() {
+        session.execute(keep).await.map_err(failed)?;
+    } else {
+        for statement in undo {
+            // These fail only after an abort, which has undone the rows, and has the first error.
+            drop(session.execute(statement).await);
+        }
+    }
+    loaded
 }
 
 fn import_options(table: &str, words: Vec<String>) -> Result<Options, ShellError> {
@@ -177,13 +236,18 @@ fn import_options(table: &str, words: Vec<String>) -> Result<Options, ShellError
     })
 }
 
-async fn import_with(shell: &Shell, options: &Options, form: Form) -> Result<(), ShellError> {
-    let name = if form == Form::Command { "\\copy" } else { "COPY" };
+async fn import_with(shell: &Shell, options: &Options) -> Result<(), ShellError> {
     if shell.is_open() {
-        let message = format!("{name} FROM commits its own transactions; end the open one first");
-        return Err(ShellError::command(message));
+        return Err(ShellError::command(
+            "with these options, \\copy commits its own transactions; end the open one first",
+        ));
     }
-    import(&shell.database, options, summary(shell)).await.map_err(|exit| match exit {
+    let imported = import(&shell.database, options, summary(shell)).await;
+    imported.map_err(|exit| failure(exit, Form::Command))
+}
+
+fn failure(exit: Exit, form: Form) -> ShellError {
+    match exit {
         Exit::Interrupted(message) => {
             eprintln!("{message}");
             ShellError::Interrupted
@@ -194,14 +258,16 @@ async fn import_with(shell: &Shell, options: &Options, form: Form) -> Result<(),
             }
             ShellError::command(message)
         }
-    })
+    }
 }
 
 /// Splits a list of columns.
 fn names(list: &str, dialect: Dialect) -> Vec<String> {
     let parts = parts_in(list, dialect);
-    let texts = parts.iter().map(|part| &list[part.range.clone()]);
-    texts.filter(|text| *text != ",").map(|name| read_name(dialect, name)).collect()
+    // A name with a doubled quote has several parts.
+    let names = parts.split(|part| &list[part.range.clone()] == ",");
+    let written = names.filter_map(|of| Some(&list[of.first()?.range.start..of.last()?.range.end]));
+    written.map(|name| read_name(dialect, name)).collect()
 }
 
 /// Whether a text begins with a keyword.

@@ -14,7 +14,11 @@ const UNWRITTEN: [&str; 8] = ["gz", "zst", "bz2", "xz", "zip", "xls", "ods", "db
 
 /// The format of a file that is written.
 pub enum Layout {
-    Own(RowFormat),
+    Own {
+        format: RowFormat,
+        /// Whether the user has named the format, and not only the file.
+        is_named: bool,
+    },
     Delimited(Delimited),
 }
 
@@ -24,21 +28,32 @@ pub fn layout(form: Form, path: &str, written: &str) -> Result<Layout, ShellErro
         let names = ".csv, .tsv, .txt, .xlsx, .json, .parquet, .md or .sql";
         return Err(ShellError::command(format!("{path}: name the file {names}")));
     }
+    if written.starts_with('-') {
+        return Err(ShellError::command(format!("only a load takes options such as {written}")));
+    }
     let named = format_of(path);
-    let delimited = |options: &str, has_own_texts| {
-        Ok(Layout::Delimited(Delimited { file: parsed(options)?, has_own_texts }))
+    let delimited = |options: &str, has_own_texts, refuses_formulas| {
+        Ok(Layout::Delimited(Delimited { file: parsed(options)?, has_own_texts, refuses_formulas }))
     };
     let mut list = match (form, named, listed(written)) {
-        (Form::Command, Some(format), _) if written.is_empty() => return Ok(Layout::Own(format)),
+        (Form::Command, Some(format), _) if written.is_empty() => {
+            return Ok(Layout::Own { format, is_named: false });
+        }
         (Form::DuckDb, _, Some(list)) => list,
-        _ => return delimited(written, false),
+        (.., list) => {
+            let is_named = !parsed(written)?.is_text()
+                || list.iter().flatten().any(|(name, _)| name == "format");
+            return delimited(written, false, !is_named && named.is_some());
+        }
     };
     let format = list.iter().find(|(name, _)| name == "format");
     let format = format.map(|(_, name)| unquoted(name).to_lowercase());
     list.retain(|(name, _)| name != "format");
     match format.as_ref().map_or(named, |name| format_of(&format!("file.{name}"))) {
         None | Some(RowFormat::Csv | RowFormat::Tsv) => {}
-        Some(own) if list.is_empty() => return Ok(Layout::Own(own)),
+        Some(own) if list.is_empty() => {
+            return Ok(Layout::Own { format: own, is_named: format.is_some() });
+        }
         Some(_) => return Err(unknown(&list[0].0)),
     }
     let has_own_texts = format.as_deref() != Some("text");
@@ -47,7 +62,7 @@ pub fn layout(form: Form, path: &str, written: &str) -> Result<Layout, ShellErro
     defaults.retain(|(name, _)| list.iter().all(|(given, _)| given != name));
     let all = list.iter().map(|(name, value)| (&name[..], *value)).chain(defaults);
     let all = Vec::from_iter(all.map(|(name, value)| format!("{name} {value}")));
-    delimited(&format!("({})", all.join(", ")), has_own_texts)
+    delimited(&format!("({})", all.join(", ")), has_own_texts, format.is_none() && named.is_some())
 }
 
 /// Translates DuckDB's options into those of an import. Returns `None` for PostgreSQL's formats.

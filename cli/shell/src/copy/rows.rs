@@ -1,9 +1,9 @@
 //! Writes and reads the rows of a file in a format of PostgreSQL's `COPY`.
 
-use crate::{Shell, ShellError};
-use command::interrupt::ctrl_c;
+use crate::ShellError;
+use command::output::check_no_formula;
 use sql::CopyFile;
-use sql::{Code, Error, Field, ResultSet, Value};
+use sql::{Code, Error, Field, ResultSet, Session, Value};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
@@ -16,6 +16,8 @@ pub struct Delimited {
     pub file: CopyFile,
     /// Whether values are written as the shell shows them, and not as PostgreSQL does.
     pub has_own_texts: bool,
+    /// Whether a text that a spreadsheet would run is an error.
+    pub refuses_formulas: bool,
 }
 
 /// Writes the rows of a result, and returns their number.
@@ -23,7 +25,7 @@ pub async fn write_rows(
     result: &mut ResultSet,
     sql: &str,
     out: &mut (impl Write + Send),
-    Delimited { file, has_own_texts }: &Delimited,
+    Delimited { file, has_own_texts, refuses_formulas }: &Delimited,
 ) -> Result<u64, ShellError> {
     let failed = |error| ShellError::statement(&error, sql);
     let field = |(at, column): (usize, &sql::ResultColumn)| Field {
@@ -37,12 +39,20 @@ pub async fn write_rows(
         _ => CopyFile::text(value, column).map(Some),
     };
     let (mut bytes, mut count) = (Vec::new(), 0);
+    let check = |row: &[Value], number: u64| {
+        let mut cells = row.iter().zip(&columns).filter(|_| *refuses_formulas);
+        cells.try_for_each(|(value, column)| check_no_formula(value, &column.name, number))
+    };
     file.write_header(&mut bytes, &columns);
+    if !bytes.is_empty() {
+        check(&Vec::from_iter(columns.iter().map(|column| column.name[..].into())), 0)?;
+    }
     while let Some(batch) = result.next_batch().await.map_err(failed)? {
         for row in batch {
             let texts = row.iter().zip(&columns).map(text).collect::<Result<_, Error>>();
-            file.write_row(&mut bytes, &columns, texts.map_err(failed)?);
             count += 1;
+            check(&row, count)?;
+            file.write_row(&mut bytes, &columns, texts.map_err(failed)?);
         }
         out.write_all(&std::mem::take(&mut bytes))?;
     }
@@ -50,9 +60,9 @@ pub async fn write_rows(
     Ok(count)
 }
 
-/// Inserts all rows of a file or none, and returns their number.
+/// Inserts the rows of a file in the open transaction, and returns their number.
 pub async fn load(
-    shell: &mut Shell,
+    session: &mut Session,
     file: &CopyFile,
     path: &str,
     table: &str,
@@ -72,36 +82,44 @@ pub async fn load(
         }
         read.map(|count| (count > 0).then_some(piece)).map_err(unreadable)
     };
-    let session = &mut shell.session;
-    let [begin, keep, undo]: [&[&str]; 3] = if session.in_transaction() {
-        [&["SAVEPOINT copy"], &["RELEASE copy"], &["ROLLBACK TO copy", "RELEASE copy"]]
-    } else {
-        [&["BEGIN"], &["COMMIT"], &["ROLLBACK"]]
-    };
-    session.execute(begin[0]).await.map_err(failed)?;
-    let loaded = tokio::select! {
-        loaded = file.load(session, table, columns, next) => loaded.map_err(failed),
-        () = ctrl_c() => Err(ShellError::Interrupted),
-    };
-    for statement in if loaded.is_ok() { keep } else { undo } {
-        // After an abort, the first error has the cause.
-        if let (Err(error), Ok(_)) = (session.execute(statement).await, &loaded) {
-            return Err(failed(error));
-        }
-    }
-    loaded
+    file.load(session, table, columns, next).await.map_err(failed)
 }
 
-/// Whether a file is empty, or begins with a row in the format `text` that names no column.
-pub fn is_text(path: &str, names: &[String]) -> bool {
+/// Whether a file is empty, or begins with a row in the format `text`. Each column has a name, and
+/// says whether it takes any text.
+///
+/// # Errors
+/// The first line can be such a row, or a header.
+pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellError> {
     // The bytes of a pipe can be read only once.
-    let Some(Ok(file)) = Path::new(path).is_file().then(|| File::open(path)) else { return false };
-    let mut line = String::new();
-    let read = BufReader::new(file.take(PIECE_BYTES)).read_line(&mut line);
+    let Some(Ok(file)) = Path::new(path).is_file().then(|| File::open(path)) else {
+        return Ok(false);
+    };
+    let mut lines = BufReader::new(file.take(PIECE_BYTES)).lines();
+    let Some(first) = lines.next() else { return Ok(true) };
+    let Some(line) = first.ok().filter(|line| line.split('\t').count() == columns.len()) else {
+        return Ok(false);
+    };
     let plain = import::column_for;
-    let is_name = |cell: String| names.iter().any(|name| plain(name).as_ref() == Some(&cell));
-    let has_width = names.len() > 1 && line.split('\t').count() == names.len();
-    read.is_ok_and(|count| {
-        count == 0 || has_width && !line.split('\t').filter_map(plain).any(is_name)
-    })
+    let is_name = |cell: &str| {
+        plain(cell)
+            .is_some_and(|cell| columns.iter().any(|(name, _)| plain(name).as_ref() == Some(&cell)))
+    };
+    let (may_be_row, may_be_other) = if let [(_, takes_text)] = columns {
+        // Any line is a row of one text, also a title, a header with other columns, or JSON.
+        let mut head = std::iter::once(line.clone()).chain(lines.map_while(Result::ok).take(20));
+        let is_other = line.starts_with(['{', '['])
+            || head.any(|line| line.split([',', ';', '|', '\t']).any(is_name));
+        (*takes_text || !is_other, is_other)
+    } else {
+        let names = Vec::from_iter(line.split('\t').zip(columns).filter(|(cell, _)| is_name(cell)));
+        (names.iter().all(|(_, (_, takes_text))| *takes_text), names.len() == columns.len())
+    };
+    if may_be_row && may_be_other {
+        return Err(ShellError::command(format!(
+            "{path}: line 1 can be a row in the format text, or begin a file with a header or JSON\n\
+             Hint: add (FORMAT text), or --header, or name the file .csv, .tsv or .json"
+        )));
+    }
+    Ok(may_be_row)
 }

@@ -8,6 +8,7 @@
 use super::Wait;
 use command::exit::Exit;
 use command::interrupt::ctrl_c;
+use command::output::stdout;
 use indicatif::{ProgressBar, ProgressStyle};
 use node::status::cluster_state::ClusterState;
 use node::status::gather::{Control, collect};
@@ -20,7 +21,7 @@ use rpc::CallError;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::Write;
 use std::time::{Duration, Instant};
 
 pub const AFTER_HELP_MOVE: &str = "\
@@ -631,7 +632,7 @@ fn took_ms(began: Instant) -> f64 {
 }
 
 fn print_result(wait: &Wait, text: &impl Display, object: serde_json::Value) -> Result<(), Exit> {
-    let mut out = io::stdout();
+    let mut out = stdout();
     if wait.json {
         writeln!(out, "{object}")?
     } else {

@@ -10,7 +10,8 @@ use command::data::{check_exists, refused};
 use command::exit::Exit;
 use command::interrupt::ctrl_c;
 use command::output::Format;
-use std::io::{self, Write};
+use command::output::stdout;
+use std::io::Write;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use truetime::spec::parse_duration;
@@ -112,7 +113,7 @@ fn without_bound(clock: &NodeClock) -> bool {
 
 /// Prints the clocks of a cluster's servers.
 async fn print_server_clocks(arguments: &Arguments, connection: &Connection) -> Result<(), Exit> {
-    let mut out = io::stdout();
+    let mut out = stdout();
     let began = Instant::now();
     let mut readings = 0;
     loop {
@@ -150,7 +151,7 @@ async fn print_clocks(
             () = ctrl_c() => return Err(Exit::Interrupted(String::new())),
         }
     }
-    let mut out = io::stdout();
+    let mut out = stdout();
     if arguments.format == Format::Csv {
         writeln!(out, "{}", show::CSV_HEADER)?;
     }

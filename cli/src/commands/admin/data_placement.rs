@@ -4,6 +4,7 @@ use super::Connection;
 use command::exit::Exit;
 use command::interrupt;
 use command::output::progress::{ProgressDisplay, of_move};
+use command::output::stdout;
 use command::output::{Format, Heading, Printer};
 use command::target::{Opened, Target};
 use node::status::gather::Control;
@@ -14,7 +15,7 @@ use proto::universe::{NodeState, PlacementOptions, Replicas, UniverseMap};
 use shell::{ClockView, Piece, Shell, ShellError};
 use sql::{Type, Value};
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io::Write;
 use std::time::Instant;
 use txn::client::MovedRange;
 
@@ -62,7 +63,7 @@ pub async fn placement(target: &Target, paused: Option<bool>) -> Result<(), Exit
         };
         cluster.control(None, ControlRequest::Pause(paused)).await.map_err(Exit::failed)?;
     }
-    let mut out = io::stdout();
+    let mut out = stdout();
     let mut differs = Vec::new();
     if let Opened::Servers(cluster) = &opened {
         let reply = cluster.control(None, ControlRequest::Map).await.map_err(Exit::failed)?;
@@ -163,7 +164,7 @@ pub async fn hot(target: &Target, json: bool) -> Result<(), Exit> {
     let int = Type::Int64;
     let columns = [("group", text), ("rate", int), ("bytes", int), ("keys", text)];
     let headings = columns.map(|(name, kind)| Heading::new(name, kind)).into();
-    let mut out = io::stdout();
+    let mut out = stdout();
     let mut printer = Printer::new(&mut out, format, headings)?;
     let catalog = database.catalog().await;
     for usage in &ranges {
@@ -201,7 +202,7 @@ pub async fn move_directory(target: &Target, directory: &str, to: GroupId) -> Re
     progress.end();
     let moved = moved?;
     writeln!(
-        io::stdout(),
+        stdout(),
         "{directory} is in {to}: {} versions, {:.1} MiB in {:.2} s, locked for {:.0} ms",
         moved.versions,
         moved.bytes as f64 / f64::from(1 << 20),

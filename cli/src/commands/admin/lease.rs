@@ -4,8 +4,9 @@ use super::connection::Connect;
 use access::Question;
 use cluster::PaceReport;
 use command::exit::Exit;
+use command::output::stdout;
 use proto::units;
-use std::io::{self, Write};
+use std::io::Write;
 use std::time::Duration;
 
 pub const AFTER_HELP: &str = "\
@@ -44,7 +45,7 @@ pub async fn run(Arguments { length, cluster }: Arguments) -> Result<(), Exit> {
     for node in state.present().map(|info| info.node).filter(|node| state.answer(*node).is_some()) {
         if connection.question::<PaceReport>(node, Question::Pace(Vec::new())).await.is_ok() {
             connection.question::<()>(node, Question::SetLease(lease_ms)).await?;
-            return Ok(writeln!(io::stdout(), "leases now last at least {}", units::time(length))?);
+            return Ok(writeln!(stdout(), "leases now last at least {}", units::time(length))?);
         }
     }
     Err(Exit::failed("no server can change the lease\nHint: upgrade all servers first"))

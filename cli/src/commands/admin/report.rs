@@ -3,6 +3,7 @@
 use super::{Connect, status};
 use access::Question;
 use command::exit::Exit;
+use command::output::stdout;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -66,7 +67,7 @@ pub async fn run(Arguments { cluster, to }: Arguments) -> Result<(), Exit> {
     let create = || File::options().write(true).create_new(true).mode(0o600).open(&to);
     let written = pack(&files).and_then(|bytes| create()?.write_all(&bytes));
     written.map_err(|error| Exit::failed(format!("{}: {error}", to.display())))?;
-    Ok(writeln!(io::stdout(), "{}: {} files", to.display(), files.len())?)
+    Ok(writeln!(stdout(), "{}: {} files", to.display(), files.len())?)
 }
 
 fn pack(files: &[(String, String)]) -> io::Result<Vec<u8>> {

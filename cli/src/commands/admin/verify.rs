@@ -4,12 +4,13 @@ use super::Connect;
 use super::connection::Connection;
 use access::Question;
 use command::exit::Exit;
+use command::output::stdout;
 use futures::future::join_all;
 use node::status::cluster_state::Condition;
 use node::status::gather::Nodes;
 use proto::NodeId;
 use proto::control::ControlRequest;
-use std::io::{self, Write};
+use std::io::Write;
 use std::time::Duration;
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
@@ -39,8 +40,8 @@ pub async fn run(Arguments { cluster }: Arguments) -> Result<(), Exit> {
     let results = join_all(nodes.iter().map(|node| verify(&connection, *node))).await;
     for (node, result) in nodes.iter().zip(&results) {
         match result {
-            Ok(()) => writeln!(io::stdout(), "{node}: no file is damaged")?,
-            Err(error) => writeln!(io::stdout(), "{node}: {}", error.message())?,
+            Ok(()) => writeln!(stdout(), "{node}: no file is damaged")?,
+            Err(error) => writeln!(stdout(), "{node}: {}", error.message())?,
         }
     }
     if results.iter().all(Result::is_ok) { Ok(()) } else { Err(Exit::Failed(String::new())) }

@@ -56,14 +56,17 @@ fn read_text(file: &Path, bytes_max: u64) -> Result<String, String> {
     if raw.len() as u64 > bytes_max {
         return Err(format!("{path} is too large; the limit is {bytes_max} bytes"));
     }
-    let mut bytes = Vec::new();
-    decode(Box::new(Cursor::new(raw)), None)
-        .and_then(|(mut text, _)| text.read_to_end(&mut bytes))
-        .map_err(unreadable)?;
-    let text = str::from_utf8(&bytes).map_err(|error| {
-        let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-        format!("{path}, line {line}: the text is not UTF-8; save the file as UTF-8")
-    })?;
+    let (mut lines, _) = decode(Box::new(Cursor::new(raw)), None).map_err(unreadable)?;
+    let mut text = String::new();
+    while let Some(line) = lines.read_line().map_err(unreadable)? {
+        if line.is_damaged {
+            let line = line.number;
+            return Err(format!(
+                "{path}, line {line}: the text is not UTF-8; save the file as UTF-8"
+            ));
+        }
+        text += &line.text;
+    }
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 

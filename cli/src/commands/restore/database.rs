@@ -1,6 +1,6 @@
 //! `meridian restore --database`: restores a single database from a backup into a universe.
 
-use super::reporter;
+use super::{place_leaders, reporter};
 use crate::commands::backup::{per_second, refused};
 use backup::stores::catalog;
 use backup::{Chain, text};
@@ -41,7 +41,12 @@ impl<'a> Chosen<'a> {
         // catalogs.
         let mut unreadable = damage.map(refused);
         for (prefix, rows) in catalogs {
-            let saved = SavedDatabase { prefix: Prefix::of(&prefix), catalog: rows, at };
+            let saved = SavedDatabase {
+                prefix: Prefix::of(&prefix),
+                catalog: rows,
+                at,
+                settings: backup.extras().settings.clone(),
+            };
             let name = saved.name().unwrap_or_else(|error| {
                 unreadable.get_or_insert(failed(error));
                 None
@@ -98,6 +103,8 @@ impl<'a> Chosen<'a> {
         };
         progress.end();
         restored?;
+        let new = databases.open(name).await.map_err(failed)?;
+        place_leaders(new.client(), &saved, new.prefix()).await.map_err(failed)?;
         let rows = HumanCount(self.rows);
         let seconds = began.elapsed().as_secs_f64();
         let at = text(self.saved.at);

@@ -98,6 +98,8 @@ async fn copy(
     let (creation, stored) =
         Statements::new(catalog).bare_copy(table, draft, sql::default_name(name, "", "pkey"))?;
     run(live, &creation).await?;
+    let keys = live.catalog().await.table(draft)?.range();
+    chosen.saved.settings.of_table(&table.range(), &keys).apply(live.client()).await?;
     let names = Vec::from_iter(stored.iter().map(|at| &table.columns()[*at].name[..]));
     let (mut batch, mut bytes, mut count) = (Vec::new(), 0, 0);
     for row in chosen.backup.rows_in(&table.range()) {

@@ -17,7 +17,7 @@ use engine::tree::{Col, Expr, Rel};
 use sqlparser::ast::{self, BinaryOperator, ExprWithAlias, Ident, SelectItem, TableFactor};
 use tables::{Code, Error, Result};
 
-/// The most columns that `PIVOT` adds.
+/// The most columns that `PIVOT` adds, or that `UNPIVOT` turns into rows.
 const COLUMNS_MAX: usize = 1_024;
 
 impl Binder<'_> {
@@ -157,6 +157,12 @@ impl Binder<'_> {
         columns: &[ExprWithAlias],
         keeps_null: bool,
     ) -> Result<Source> {
+        if columns.len() > COLUMNS_MAX {
+            return Err(Error::new(
+                Code::Limit,
+                format!("UNPIVOT lists over {COLUMNS_MAX} columns"),
+            ));
+        }
         let mut names = self.others(&source, &Vec::from_iter(columns.iter().map(|of| &of.expr)))?;
         let pair = |column: &ExprWithAlias| {
             let ast::Expr::Identifier(written) = &column.expr else {

@@ -25,6 +25,9 @@ use tables::Error;
 use tables::Result;
 use tables::postgres::SqlState;
 
+/// The most columns of a result. A batch of rows is not counted as memory, and grows with them.
+const COLUMNS_MAX: usize = 4_096;
+
 /// The clauses of a `SELECT` after `FROM`, as they are written.
 pub(super) struct Shape<'s> {
     pub items: &'s [SelectItem],
@@ -176,6 +179,10 @@ impl Binder<'_> {
                 shape.filter.map(|filter| binder.condition(filter, "WHERE")).transpose()?;
             Ok((filter, binder.clauses(shape, order)?))
         })?;
+        if clauses.outputs.len() > COLUMNS_MAX {
+            let message = format!("a query returns over {COLUMNS_MAX} columns");
+            return Err(SqlState::TooManyColumns.error(message));
+        }
         let mut rel = before_sort(source.rel, order).filter(conditions(filter));
         let mut windows = level.windows.take().unwrap_or_default();
         let has_groups = !matches!(shape.group_by, GroupBy::Keys([]))

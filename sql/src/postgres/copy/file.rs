@@ -1,10 +1,9 @@
 //! The formats of `COPY`, for a client that reads and writes the file itself.
 
 use super::decode::Decoder;
-use super::{Destination, PART_ROWS, check_named, encode, is_named};
+use super::{CopyLoad, Destination, PART_ROWS, check_named, encode, is_named};
 use crate::Session;
 use crate::parser::Name;
-use crate::query::stored::Writing;
 use language::postgres::parse::{Command, Copy, CopyFormat, CopyOptions, parse};
 use language::syntax::Ast;
 use scalar::postgres::text;
@@ -34,6 +33,11 @@ impl CopyFile {
         }
     }
 
+    /// Whether the format is `text`, which is the default.
+    pub fn is_text(&self) -> bool {
+        self.0.format == CopyFormat::Text
+    }
+
     /// Appends the header, if the file has one.
     pub fn write_header(&self, to: &mut Vec<u8>, columns: &[Field]) {
         if self.0.has_header {
@@ -50,8 +54,9 @@ impl CopyFile {
     /// A value as PostgreSQL writes it, with times in UTC.
     ///
     /// # Errors
-    /// The value has no text.
+    /// The value has no text, or has nanoseconds.
     pub fn text(value: &Value, column: &Field) -> Result<String> {
+        super::check_micros(value, &column.name)?;
         text::show(&Datum::from(value), &scalar::Type::of_field(column), None)
     }
 
@@ -71,9 +76,13 @@ impl CopyFile {
         let name = |text: &String| Name { text: text.clone(), position: None };
         let columns = Vec::from_iter(columns.iter().map(name));
         let listed = Some(&columns[..]).filter(|names| !names.is_empty());
-        let to = &Destination::new(&catalog, catalog.table(table)?.clone(), listed, true)?;
+        let table = catalog.table(table)?;
+        let (to, load) = (
+            Destination::new(catalog.dialect, table, listed)?,
+            CopyLoad::new(session, &catalog, table),
+        );
         check_named(&self.0, &to.names)?;
-        let moment = &Writing { now: session.database().engine.ambient.now(), connection: None };
+        let now = session.database().engine.ambient.now();
         let (mut decoder, mut count, mut is_at_end) = (Decoder::new(&self.0, &to.names), 0, false);
         while !is_at_end {
             let data = next()?;
@@ -81,7 +90,7 @@ impl CopyFile {
             decoder.push(data.as_deref());
             let mut rows = Vec::new();
             let mut read = || {
-                let context = Context::new(None, moment.now, 0);
+                let context = Context::new(None, now, 0);
                 while let Some(fields) = decoder.next()? {
                     rows.push(to.row(fields, false, &context)?);
                 }
@@ -92,13 +101,11 @@ impl CopyFile {
                 Error::new(error.code(), format!("row {row}: {}", error.message()))
             })?;
             for part in rows.chunks(PART_ROWS) {
-                session.change(move |txn| to.write(txn, part, moment)).await?;
+                load.write(session, &to.part(part)).await?;
             }
             count += rows.len() as u64;
         }
-        if to.unchecked.is_some() {
-            session.change(move |txn| to.write(txn, &[], moment)).await?;
-        }
+        load.finish(session).await?;
         Ok(count)
     }
 }

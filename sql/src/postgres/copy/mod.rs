@@ -3,27 +3,25 @@
 mod decode;
 mod encode;
 pub(crate) mod file;
+pub(crate) mod load;
 
-use super::run::{Call, Rows, write_row};
+use super::run::{Call, Rows, check_micros, write_row};
 use super::statements::read_value;
 use super::{Connection, Formats, Reply};
 use crate::execute::Transaction;
 use crate::execute::dml::columns::insert_columns;
 use crate::execute::session::timeout::within;
-use crate::execute::transaction::Writes;
 use crate::parser::Name;
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
-use crate::query::stored::Writing;
 use decode::{Decoder, Fields};
 use language::postgres::parse::{CopyFormat, CopyOptions};
-use parking_lot::Mutex;
+use load::CopyLoad;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};
-use std::sync::Arc;
-use tables::catalog::{Access, Catalog, Table};
+use tables::catalog::{Access, Dialect, Table};
 use tables::postgres::{SqlState, quote_ident, quote_path};
-use tables::write::{NewRows, Unchecked};
+use tables::write::NewRows;
 use tables::{Code, Error, Result, Row, Value};
 
 /// The first bytes of the binary format.
@@ -64,43 +62,39 @@ fn for_googlesql(value: Value, of: &Type) -> Result<Value> {
     }
 }
 
-/// The table and the columns that get the rows.
+/// Refuses the text of a time that PostgreSQL's reader would round.
+fn check_digits(text: &[u8]) -> Result<()> {
+    let mut fractions = text.split(|byte| *byte == b'.').skip(1);
+    let is_long = |part: &[u8]| {
+        part.iter().take_while(|byte| byte.is_ascii_digit()).skip(6).any(|digit| *digit != b'0')
+    };
+    if !fractions.any(is_long) {
+        return Ok(());
+    }
+    let message = "a time has nanoseconds, but PostgreSQL's formats hold only microseconds; \
+        load the file with `meridian import`";
+    Err(SqlState::DatetimeFieldOverflow.error(message))
+}
+
+/// The columns that get the fields of a row.
 struct Destination {
-    table: Arc<Table>,
     names: Vec<String>,
     types: Vec<Type>,
-    /// Present if a row may refer to a later one.
-    unchecked: Option<Mutex<Unchecked>>,
+    /// Whether the table has GoogleSQL's timestamps. PostgreSQL's round by their definition.
+    keeps_nanos: bool,
 }
 
 impl Destination {
-    fn new(
-        catalog: &Catalog,
-        table: Arc<Table>,
-        columns: Option<&[Name]>,
-        is_atomic: bool,
-    ) -> Result<Destination> {
+    fn new(dialect: Dialect, table: &Table, columns: Option<&[Name]>) -> Result<Destination> {
         let columns =
-            insert_columns(columns, &table)?.into_iter().map(|position| &table.columns()[position]);
+            insert_columns(columns, table)?.into_iter().map(|position| &table.columns()[position]);
         let (names, types) =
             columns.map(|column| (column.name.clone(), Type::of_column(column))).unzip();
-        let refers_to_itself =
-            catalog.referring(table.id()).iter().any(|other| other.id() == table.id());
-        let unchecked = (refers_to_itself && is_atomic).then(Mutex::default);
-        Ok(Destination { table, names, types, unchecked })
+        Ok(Destination { names, types, keeps_nanos: dialect == Dialect::GoogleSql })
     }
 
-    /// Writes a part. One without rows checks the references that the others have left.
-    async fn write(&self, txn: Transaction, rows: &[Row], moment: &Writing) -> Result<()> {
-        let runs = &[NewRows {
-            columns: self.names.clone(),
-            rows: rows.iter().collect(),
-            is_sorted: false,
-        }];
-        let (table, runs) = (self.table.name(), &runs[..rows.len().min(1)]);
-        let part = self.unchecked.as_ref().map(|unchecked| Writes::Part { table, runs, unchecked });
-        txn.write(part.unwrap_or(Writes::Rows { table, runs }), Some(moment)).await?;
-        txn.written.set(txn.txn.bytes_in_memory())
+    fn part<'r>(&self, rows: &'r [Row]) -> [NewRows<'r>; 1] {
+        [NewRows { columns: self.names.clone(), rows: rows.iter().collect(), is_sorted: false }]
     }
 
     fn row(&self, fields: &Fields, is_binary: bool, context: &Context<'_>) -> Result<Row> {
@@ -112,11 +106,23 @@ impl Destination {
         }
         let mut row = Row::with_capacity(self.types.len());
         for (field, of) in fields.iter().zip(&self.types) {
-            let read = |bytes| for_googlesql(read_value(bytes, is_binary, of, context)?, of);
+            let read = |bytes| {
+                if self.keeps_nanos && !is_binary && *of.element().unwrap_or(of) == Type::Timestamp
+                {
+                    check_digits(bytes)?;
+                }
+                for_googlesql(read_value(bytes, is_binary, of, context)?, of)
+            };
             row.push(field.map_or(Ok(Value::Null), read)?);
         }
         Ok(row)
     }
+}
+
+fn suggest_parts(error: Error) -> Error {
+    let hint =
+        "SET spanner.autocommit_dml_mode = 'partitioned_non_atomic' lets COPY commit in parts.";
+    if error.code() == Code::Limit { error.with_hint(hint) } else { error }
 }
 
 impl Connection {
@@ -130,7 +136,8 @@ impl Connection {
     ) -> Result<u64> {
         // Without a transaction of the connection, each part commits by itself.
         self.enter(Some("COPY FROM"), call.is_last && self.state.values().is_partitioned).await?;
-        let to = self.destination(parsed, table, columns).await?;
+        let (to, load) = self.destination(parsed, table, columns).await?;
+        let load = load.at_port(self.state.clone(), call.timer.clone());
         check_named(options, &to.names)?;
         let is_binary = options.format == CopyFormat::Binary;
         call.client.send(Reply::CopyIn { is_binary, columns: to.names.len() });
@@ -158,14 +165,12 @@ impl Connection {
                     ))
                 })?
             {
-                self.write_part(&to, &rows, call).await?;
+                load.write(&mut self.session, &to.part(&rows)).await.map_err(suggest_parts)?;
                 (count, bytes) = (count + rows.len() as u64, 0);
                 rows.clear();
             }
             if data.is_none() {
-                if to.unchecked.is_some() {
-                    self.write_part(&to, &[], call).await?;
-                }
+                load.finish(&mut self.session).await?;
                 if self.session.in_transaction() {
                     // Its rows are locked, so the snapshot that later queries keep can be this late.
                     let take = |txn: Transaction| async move { Ok(txn.txn.take_snapshot()?) };
@@ -181,7 +186,7 @@ impl Connection {
         parsed: &Parsed,
         name: &Name,
         columns: Option<&[Name]>,
-    ) -> Result<Destination> {
+    ) -> Result<(Destination, CopyLoad)> {
         let (attached, database) = (self.attached(parsed), self.session.database().clone());
         let catalog = match self.session.draft() {
             Some(draft) => draft,
@@ -192,28 +197,11 @@ impl Connection {
             catalog: &catalog,
             params: &NO_PARAMS,
         };
-        let table = statement.find(name, Access::Insert(&[]))?.clone();
-        Destination::new(&catalog, table, columns, self.session.in_transaction())
-    }
-
-    async fn write_part(
-        &mut self,
-        to: &Destination,
-        rows: &[Row],
-        call: &mut Call<'_>,
-    ) -> Result<()> {
-        let moment = &Writing {
-            now: self.session.database().engine.ambient.now(),
-            connection: Some(self.state.clone()),
-        };
-        let work = move |txn: Transaction| async move {
-            moment.connection.iter().for_each(|connection| connection.note_writer(&txn.txn));
-            to.write(txn, rows, moment).await
-        };
-        self.session.change_within(call.timer.clone(), work).await.map_err(|error| match error.code() {
-            Code::Limit => error.with_hint("SET spanner.autocommit_dml_mode = 'partitioned_non_atomic' lets COPY commit in parts."),
-            _ => error,
-        })
+        let table = statement.find(name, Access::Insert(&[]))?;
+        Ok((
+            Destination::new(catalog.dialect, table, columns)?,
+            CopyLoad::new(&self.session, &catalog, table),
+        ))
     }
 
     /// The query for the columns of a table that `COPY … FROM` takes back.
@@ -274,6 +262,7 @@ impl Connection {
                 write_row(&mut line, &row, &columns, &formats, None, &mut scratch)?;
             } else {
                 let shown = |(value, column): (&Value, &super::Column)| {
+                    check_micros(value, &column.name)?;
                     let text = (!value.is_null()).then(|| {
                         text::show(
                             &Datum::from(value),

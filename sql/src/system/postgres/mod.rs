@@ -27,7 +27,9 @@ use scalar::postgres::strings::quote_ident;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};
 use std::sync::{Arc, LazyLock};
-use tables::catalog::{Catalog, Column, INFO_READER, SYS_READER, Table};
+use std::time::Duration;
+use tables::catalog::{Catalog, Column, INFO_READER, Role, SYS_READER, Table};
+use tables::databases::{Databases, RETENTION_DEFAULT};
 use tables::{Element, Error, Result};
 
 /// The first OID of the objects of users.
@@ -66,6 +68,13 @@ struct Source<'s> {
     activity: &'s Activity,
     /// The sessions and the locks, if the table shows them.
     look: Look,
+    roles: Vec<(&'s str, &'s Role)>,
+    /// The database's retention, if the table shows it and it is not the default.
+    retention: Option<Duration>,
+}
+
+fn roles(catalog: &Catalog) -> Vec<(&str, &Role)> {
+    catalog.objects.iter().filter_map(|of| Some((&of.name[..], of.role()?))).collect()
 }
 
 struct SystemTable {
@@ -164,6 +173,8 @@ pub(super) async fn load(
             let (databases, look, path) = (Vec::new(), Look::default(), path.clone());
             let only = wanted.and_then(|wanted| only_table(catalog, wanted));
             table.build(&Source {
+                roles: roles(catalog),
+                retention: None,
                 catalog,
                 connection,
                 databases,
@@ -200,9 +211,26 @@ pub(super) async fn load(
         }
         _ => Vec::from_iter(activity.name(catalog.prefix).map(|name| (name, locale(catalog)))),
     };
+    let retention = match activity.schema(catalog.prefix) {
+        Some(schema) if name == "pg_db_role_setting" => {
+            Some(Databases::retention_of(schema.client(), schema.prefix()).await?)
+        }
+        _ => None,
+    };
+    let retention = retention.filter(|period| *period != RETENTION_DEFAULT);
     let connection = connection.map(|state| &**state);
-    let source =
-        Source { catalog, connection, databases, activity, look, wanted: None, only: None, path };
+    let source = Source {
+        catalog,
+        connection,
+        databases,
+        activity,
+        look,
+        wanted: None,
+        only: None,
+        path,
+        roles: roles(catalog),
+        retention,
+    };
     Ok(Lookup::of(table.build(&source)))
 }
 

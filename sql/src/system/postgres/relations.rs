@@ -15,7 +15,9 @@ use scalar::postgres::strings::quote_literal;
 use scalar::{Datum, Type, Zone};
 use tables::catalog::Catalog;
 use tables::catalog::clauses::NamedSequence;
-use tables::catalog::{Column, Dialect, Numbering, Object, OnDelete, Table};
+use tables::catalog::{
+    Column, Dialect, Grant, Numbering, Object, OnDelete, PUBLIC, Privilege, Role, Table,
+};
 use tables::postgres::{Declared, quote_ident, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -24,12 +26,12 @@ pub(super) const TABLES: &[Declaration] = &[
         relhasindex bool, relisshared bool=f, relpersistence char, relkind char, relnatts int2, relchecks int2,
         relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
         relispopulated bool, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
-        relacl text[]=, reloptions text[], relpartbound text=, *qualified text, *definition text,
+        relacl text[], reloptions text[], relpartbound text=, *qualified text, *definition text,
         *spanner_parent name, *spanner_on_delete varchar, *spanner_interleave varchar, *spanner_ttl varchar", classes),
     ("pg_attribute", "attrelid oid, attname name, atttypid oid, attstattarget int4=-1, attlen int2, attnum int2, attndims int4,
         attcacheoff int4=-1, atttypmod int4, attbyval bool=f, attalign char=i, attstorage char, attcompression char='',
         attnotnull bool, atthasdef bool, atthasmissing bool=f, attidentity char, attgenerated char, attisdropped bool=f,
-        attislocal bool=t, attinhcount int4=0, attcollation oid, attacl text[]=, attoptions text[]=, attfdwoptions text[]=,
+        attislocal bool=t, attinhcount int4=0, attcollation oid, attacl text[], attoptions text[]=, attfdwoptions text[]=,
         attmissingval text[]=, *spanner_is_stamp bool, *identity_sequence oid", attributes),
     ("pg_attrdef", "oid oid, adrelid oid, adnum int2, adbin text, *pretty text", defaults),
     ("pg_sequence", "seqrelid oid, seqtypid oid, seqstart int8, seqincrement int8, seqmax int8, seqmin int8, seqcache int8=1,
@@ -77,6 +79,33 @@ impl Source<'_> {
                     .owner
                     .is_some_and(|(table, column)| self.knows(table.id(), Some(column.id)))
         })
+    }
+
+    /// The grants on an object or on one of its columns, as `aclitem[]`. NULL stands for none. An
+    /// object's list begins with the `letters` of its owner.
+    pub(super) fn acl(&self, on: i64, column: Option<u32>, letters: &str) -> Datum {
+        let owner = quote_ident(&server::owner(self));
+        let letter = |grant: &Grant| match grant.privilege {
+            Privilege::Insert => 'a',
+            Privilege::Select => 'r',
+            Privilege::Update => 'w',
+            Privilege::Delete => 'd',
+            Privilege::Usage | Privilege::Execute => 'U',
+        };
+        let counts = |grant: &&Grant| {
+            oid(grant.on) == on
+                && column.map_or(grant.columns.is_empty(), |id| grant.columns.contains(&id))
+        };
+        let item = |(name, role): &(&str, &Role)| {
+            let mut granted = Vec::from_iter(role.grants.iter().filter(counts).map(letter));
+            granted.sort_by_key(|letter| "arwdU".find(*letter));
+            let name = || if *name == PUBLIC { String::new() } else { quote_ident(name) };
+            (!granted.is_empty())
+                .then(|| format!("{}={}/{owner}", name(), String::from_iter(granted)))
+        };
+        let items = Vec::from_iter(self.roles.iter().filter_map(item));
+        let own = column.is_none().then(|| format!("{owner}={letters}/{owner}"));
+        if items.is_empty() { Datum::Null } else { super::list(own.into_iter().chain(items)) }
     }
 
     /// The view that has the query of a materialized view.
@@ -212,6 +241,7 @@ impl Class<'_> {
         let definition = definition.map(|query| format!(" {query};"));
         let options = index.into_iter().flat_map(|index| index.options());
         let options = Vec::from_iter(options.map(|(name, value)| format!("{name}={value}")));
+        let acl = source.acl(oid, None, if kind == "S" { "rwU" } else { "arwdDxt" });
         let own = row![
             oid,
             short(name),
@@ -226,6 +256,7 @@ impl Class<'_> {
             table
                 .and_then(|table| table.definition().materialized)
                 .is_none_or(|view| view.is_populated),
+            acl,
             if options.is_empty() { Datum::Null } else { super::list(options) },
             qualified(name),
             definition
@@ -315,7 +346,13 @@ fn classes(source: &Source<'_>) -> Rows {
     rows
 }
 
-fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> Vec<Datum> {
+fn attribute(
+    relation: i64,
+    number: i64,
+    column: &Column,
+    has_default: bool,
+    acl: Datum,
+) -> Vec<Datum> {
     let data_type = Type::of_column(column);
     let declared = column.declared.unwrap_or_else(|| Declared::of_stored(column.data_type));
     let is_array = data_type.element().is_some();
@@ -351,6 +388,7 @@ fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> 
         identity,
         generated,
         collation,
+        acl,
         column.commit_timestamp,
         column.sequence.filter(|_| !identity.is_empty()).map(oid)
     ]
@@ -365,6 +403,7 @@ fn attributes(source: &Source<'_>) -> Rows {
                 column_number(table, position),
                 column,
                 has_default(column),
+                source.acl(oid(table.id()), Some(column.id), ""),
             ));
         }
         for index in indexes(table) {
@@ -377,7 +416,7 @@ fn attributes(source: &Source<'_>) -> Rows {
                     generated: None,
                     ..own.clone()
                 };
-                rows.push(attribute(index.oid, number, &column, false));
+                rows.push(attribute(index.oid, number, &column, false, Datum::Null));
             }
         }
     }
@@ -390,7 +429,7 @@ fn attributes(source: &Source<'_>) -> Rows {
                 declared: field.declared,
                 ..Column::new(0, &field.name, field.data_type, false)
             };
-            rows.push(attribute(oid(view.id), number, &column, false));
+            rows.push(attribute(oid(view.id), number, &column, false, Datum::Null));
         }
     }
     let is_wanted =
@@ -398,7 +437,7 @@ fn attributes(source: &Source<'_>) -> Rows {
     for (index, table) in SYSTEM.iter().enumerate().filter(is_wanted) {
         let columns = table.columns.iter().filter(|column| is_listed(column)).zip(1..);
         rows.extend(columns.map(|(column, number)| {
-            attribute(system_oid(table.name, index), number, column, false)
+            attribute(system_oid(table.name, index), number, column, false, Datum::Null)
         }));
     }
     rows

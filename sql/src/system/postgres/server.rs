@@ -118,7 +118,9 @@ fn settings(source: &Source<'_>) -> Rows {
         .objects
         .settings()
         .filter(|(name, _)| *name != ALL_LETTERS.0 && !name.starts_with("meridian."));
-    let all = Vec::from_iter(chosen.map(|(name, value)| format!("{name}={value}")));
+    let mut all = Vec::from_iter(chosen.map(|(name, value)| format!("{name}={value}")));
+    let retention = source.retention.map(crate::parser::placement::retention_text);
+    all.extend(retention.map(|period| format!("spanner.version_retention_period={period}")));
     let is_own = |name: &String| source.connection.is_none_or(|state| state.database() == *name);
     let own = source
         .databases
@@ -156,7 +158,9 @@ fn namespaces(source: &Source<'_>) -> Rows {
         .into_iter()
         .filter(|(_, name)| *name != PUBLIC || has_schema(source.catalog, PUBLIC))
         .chain(own)
-        .map(|(oid, name)| row![oid, name, (name == PUBLIC).then(open)])
+        .map(|(oid, name)| {
+            row![oid, name, if name == PUBLIC { open() } else { source.acl(oid, None, "UC") }]
+        })
         .collect()
 }
 
@@ -267,7 +271,7 @@ fn types(source: &Source<'_>) -> Rows {
 }
 
 /// The user of the connection stands for the owner of everything.
-fn owner(source: &Source<'_>) -> String {
+pub(super) fn owner(source: &Source<'_>) -> String {
     source
         .connection
         .and_then(|state| state.setting("session_authorization"))

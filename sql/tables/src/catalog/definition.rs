@@ -264,7 +264,10 @@ impl Column {
 
     /// Like [`coerce`](Self::coerce), for a value to store: also rounds it to the declared digits.
     /// A key to look for must not be rounded, because it would find another row.
-    pub(crate) fn fit(&self, mut value: Value) -> crate::error::Result<Value> {
+    ///
+    /// # Errors
+    /// The value does not fit the type.
+    pub fn fit(&self, mut value: Value) -> crate::error::Result<Value> {
         if let Some(declared) = self.declared {
             if self.has_timestamps() {
                 value = self.coerce(value)?;

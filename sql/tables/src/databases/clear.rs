@@ -55,6 +55,7 @@ pub(super) fn one<'a>(client: &'a Client, named: &'a Named) -> BoxFuture<'a, Res
             next = page.next;
         }
         client.forget_placements_in(&range).await?;
+        super::retention::forget(client, named.prefix).await?;
         client.clear_leader_zone(named.prefix.as_bytes()).await?;
         free(client, named).await
     })

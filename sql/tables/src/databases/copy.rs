@@ -16,7 +16,7 @@
 //! - The snapshot is pinned, so the source may change or be dropped during the copy.
 
 use super::names::{self, Named, leaving_key, name_key};
-use super::{Databases, MAIN, check_name};
+use super::{Databases, MAIN, StoredSettings, check_name};
 use crate::catalog::store::{self, Head, Stored, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
@@ -59,8 +59,8 @@ impl Databases {
     /// Copies a database, as it was at a timestamp, into a new one. The new database gets the first
     /// of `names` that is free. Returns the chosen name.
     ///
-    /// The copy includes all rows, indexes and options, except for the retention period. It has no
-    /// row deletion policies, so that it keeps all rows.
+    /// The copy includes all rows, indexes, placements and options, except for the retention period.
+    /// It has no row deletion policies, so that it keeps all rows.
     ///
     /// # Errors
     /// Fails if the database did not exist at the timestamp, or if the timestamp is too old or in
@@ -100,6 +100,10 @@ impl Databases {
             }
             let (prefix, until) = reserve(client, self.prefixes, self.copy_lease).await?;
             let copy = Copy { client, source: source.prefix, prefix, lease: self.copy_lease };
+            // The source's placements apply as they are now, because their zones may have changed.
+            let now = client.snapshot(TimestampBound::Strong)?;
+            let settings = StoredSettings::read(client, &now).await?;
+            settings.of_database(source.prefix, prefix).without_retention().apply(client).await?;
             let until = copy.rows(&snapshot, catalog.head.next_id, until, on_progress).await?;
             for name in names.iter().filter(|name| !name.eq_ignore_ascii_case(MAIN)) {
                 let catalog = transfer::copied(&catalog, at, prefix, name);

@@ -33,6 +33,8 @@ pub struct SavedDatabase {
     pub catalog: Vec<Row>,
     /// The backup timestamp.
     pub at: Timestamp,
+    /// The settings of the backup, with keys as they were there.
+    pub settings: super::StoredSettings,
 }
 
 impl SavedDatabase {
@@ -90,6 +92,8 @@ impl Databases {
         let lease = self.copy_lease;
         let (prefix, until) = reserve(client, self.prefixes, lease).await?;
         let copy = Copy { client, source: saved.prefix, prefix, lease };
+        // The rows must not begin in zones that their placement excludes.
+        saved.settings.of_database(saved.prefix, prefix).apply(client).await?;
         let until = write_rows(&copy, rows, until, on_progress).await?;
         let catalog = transfer::restored(&stored, saved.at, prefix, name);
         if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name)) }

@@ -21,11 +21,13 @@ mod load;
 mod names;
 mod restored;
 pub(crate) mod retention;
+mod settings;
 mod worker;
 
 pub use copy::CopyProgress;
 pub use load::SavedDatabase;
 pub use names::{Named, check_name};
+pub use settings::{RETENTION_DEFAULT, StoredSettings, all_keys};
 pub use worker::Report;
 
 use crate::batch;
@@ -355,7 +357,7 @@ impl Databases {
             names::check_right(&self.client, &named).await?;
             self.schema(&named).await?.end().await?;
             names::forget(&self.client, &named).await?;
-            self.forget_retention(named.prefix).await?;
+            retention::forget(&self.client, named.prefix).await?;
             self.loaded.lock().remove(&named.prefix);
             let client = self.client.clone();
             // Ignore errors, because a background worker deletes the remaining rows later.

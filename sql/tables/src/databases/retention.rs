@@ -15,6 +15,7 @@ use crate::catalog::Unknown;
 use crate::encoding::Prefix;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use proto::keys::Row;
 use proto::request::LockMode;
 use proto::{Error, Key, KeyRange, root_rows};
 use serde::{Deserialize, Serialize};
@@ -93,23 +94,29 @@ impl Databases {
         database: Prefix,
         period: Option<Duration>,
     ) -> BoxFuture<'_, Result<()>> {
-        let founding = self.client.founding_retention();
-        let period = period.or((database == Prefix::MAIN).then_some(founding));
-        Box::pin(async move {
-            let choose =
-                |txn: ReadWrite, current| update(txn, current, key(database), period).boxed();
-            Ok(self.client.choose_retention(&choose).await?)
-        })
+        Box::pin(set(&self.client, database, period))
     }
+}
 
-    /// Removes a dropped database's retention period.
-    pub(super) async fn forget_retention(&self, database: Prefix) -> Result<()> {
-        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
-        match snapshot.get(&key(database)).await? {
-            Some(_) => self.set_retention(database, None).await,
-            None => Ok(()),
-        }
+/// Removes the retention period of a dropped database, or of a restore that has not ended.
+pub(super) async fn forget(client: &Client, database: Prefix) -> Result<()> {
+    match client.snapshot(TimestampBound::Strong)?.get(&key(database)).await? {
+        Some(_) => set(client, database, None).await,
+        None => Ok(()),
     }
+}
+
+/// See [`Databases::set_retention`].
+pub(super) async fn set(client: &Client, database: Prefix, period: Option<Duration>) -> Result<()> {
+    let period = period.or((database == Prefix::MAIN).then(|| client.founding_retention()));
+    let choose = |txn: ReadWrite, current| update(txn, current, key(database), period).boxed();
+    Ok(client.choose_retention(&choose).await?)
+}
+
+/// Decodes the rows of the periods.
+pub(super) fn by_database(rows: &[Row]) -> Result<BTreeMap<Prefix, Duration>, Error> {
+    let database = |row: &Row| Prefix::of(row.key.last_chunk::<4>().unwrap_or(&[0; 4]));
+    rows.iter().map(|row| Ok((database(row), decode(&row.value)?))).collect()
 }
 
 /// Changes one database's retention period. Returns the longest period across all databases.

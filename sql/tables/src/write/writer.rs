@@ -347,6 +347,15 @@ impl<'t> Writer<'t> {
         }
     }
 
+    /// Returns the key that an `INSERT` of these values would give its row.
+    ///
+    /// # Errors
+    /// A value does not fit its column.
+    pub async fn key_for(&self, table: &Arc<Table>, columns: &[usize], values: Row) -> Result<Row> {
+        let (rows, _) = self.proposed(table, columns, vec![values], InsertKind::Insert).await?;
+        Ok(table.key().iter().map(|part| rows[0].1[part.column].clone()).collect())
+    }
+
     /// Completes and checks the rows of an `INSERT`. Also returns whether the statement supplies a
     /// value for every non-generated column.
     async fn proposed(

@@ -23,7 +23,6 @@ fn a_remark_names_the_option_that_decides() {
         ("k,v\na,2E5\n", "200000", "--type v=STRING", "2E5"),
         ("k,v\n,kg\na,4\n", "kg|4", "--omit-lines 2", "4"),
         ("k,v\nb,4\na,5\nTotal,9\n", "4|5|9", "--omit-lines 4", "4|5"),
-        ("k,v\na,9999999.9999999999\n", "10000000", "--type v=STRING", "9999999.9999999999"),
         ("k,v\n,kg\na,4\nb,5\nSum,9\n", "kg|4|5|9", "--omit-lines 5", "kg|4|5"),
         ("k,v\nb,4\nb total,4\na,5\nGrand Total,9\n", "4|4|5|9", "--omit-lines 3,5", "4|5"),
         ("k,v\nb,4\nTotal b,4\na,5\n", "4|4|5", "--omit-lines 3", "4|5"),
@@ -53,13 +52,15 @@ fn a_file_keeps_its_order_its_names_and_its_values() {
         ("v\na\n", "INSERT t (v) VALUES ('b'), ('c'), ('d'); SELECT v FROM t", "a|b|c|d"),
         ("k,v,w,\na,1,2,\nb,no,off,ill\nc,5,6,x\nd,7,8,y\n", "SELECT k FROM t", "a|b|c|d"),
         ("{\"v\":[12345678901234567890]}\n", "SELECT v FROM t", "[12345678901234567890]"),
+        ("k,v\na,9999999.9999999999\n", "SELECT v FROM t", "9999999.9999999999"),
+        ("{\"v\":9007199254740993.5}\n", "SELECT v FROM t", "9007199254740993.5"),
         ("k,v\na,#REF!\nb,2\n", "SELECT SUM(v) FROM t", "2"),
         ("Stock,May\nk,w,v\na,b,2\nc,d,3\n", "SELECT SUM(v) FROM t", "5"),
         ("```csv\nk,v\na,2\nb,3\n```\n", "SELECT SUM(v) FROM t", "5"),
         ("{\"k\":1,\n\"v\":2}\n", "SELECT v FROM t", "2"),
-        ("{\"v\":[[0.30000000000000001]]}\n", "SELECT v FROM t", "[[0.3]]"),
+        ("{\"v\":[[0.10000000000000001]]}\n", "SELECT v FROM t", "[[0.1]]"),
     ] {
-        assert_eq!(rows(ask(text, "", query)), expected, "{text}");
+        assert_eq!(rows(ask(text, "--temporary", query)), expected, "{text}");
     }
 }
 
@@ -93,7 +94,6 @@ fn a_note_beside_the_table_of_a_sheet_gets_a_column() {
 fn a_remark_shows_the_cell_that_matters() {
     for (text, remark) in [
         ("k\tv\na\t1.251\nb\t1,5\n", "'1.251' on line 2 is read as 1251"),
-        ("{\"v\":9007199254740993.5}\n", "'9007199254740993.5' on line 1 is read as"),
         ("k,created\na,45000\n", "--type created=DATE --epoch spreadsheet"),
         ("k,v\na,#REF!\nb,2\n", "'#REF!' is NULL in v"),
         ("{\"v\":\"1,5\"}\n{\"v\":\"2,5\"}\n{\"v\":\"3,5\"}\n", "stays text because of '1,5'"),

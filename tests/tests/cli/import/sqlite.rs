@@ -59,14 +59,17 @@ PRAGMA writable_schema = ON;
 UPDATE sqlite_schema SET sql = replace(sql, 'abs', 'own') WHERE name = 'special';";
 
 #[test]
-fn odd_tables_lose_only_what_is_listed() -> rusqlite::Result<()> {
+fn odd_tables_are_imported_whole_or_refused() -> rusqlite::Result<()> {
     let universe = Universe::new(1);
     let file = universe.beside("odd.db");
-    rusqlite::Connection::open(&file)?.execute_batch(ODD)?;
-    let ended = run(universe.command("import").arg("--create").arg(&file));
+    let import = |change: &str| -> rusqlite::Result<_> {
+        rusqlite::Connection::open(&file)?.execute_batch(change)?;
+        Ok(run(universe.command("import").arg("--create").arg(&file)))
+    };
+    import(ODD)?.fails(&["row 2 of table large", "--table"]);
+    import("DELETE FROM large WHERE k = 'b'")?.fails(&["cannot read table special", "--table"]);
+    let ended = import("DROP TABLE special")?;
     for remark in [
-        "not imported: table special",
-        "not imported: 1 of the rows of large",
         "1 in row 1 is read as '1'",
         "'[1.10]' in row 1 is read as",
         "+02:00' in row 1 is read as",

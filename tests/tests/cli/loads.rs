@@ -1,0 +1,175 @@
+//! A load stores every row as it was written, or fails. An export keeps its values, or fails.
+
+use crate::support::{Ended, Universe, feed, meridian, run};
+use std::fs;
+use std::os::unix::fs::symlink;
+
+const TABLE: &str = "CREATE TABLE t (k INT64, v STRING(MAX)) PRIMARY KEY (k);
+    INSERT INTO t (k, v) VALUES (1, 'stored')";
+
+/// Runs a script in the folder that has the universe and its files.
+fn script(universe: &Universe, text: &str) -> Ended {
+    let mut command = universe.command("sql");
+    feed(command.arg("--format=csv").current_dir(universe.beside("")), text)
+}
+
+fn import(universe: &Universe, text: &str, flags: &[&str]) -> Ended {
+    run(universe.command("import").arg("--table=t").args(flags).arg(universe.file("t.csv", text)))
+}
+
+#[test]
+fn an_import_passes_equal_rows_and_replaces_others_only_on_request() {
+    let universe = Universe::with(1, TABLE);
+    import(&universe, "k,v\n1,stored\n2,new\n", &[]).ok();
+    import(&universe, "k,v\n1,other\n", &[]).fails(&["line 2", "a stored row", "--replace"]);
+    import(&universe, "k,v\n3,first\n3,second\n", &[]).fails(&["line 3", "line 2 has this key"]);
+    assert_eq!(universe.query("SELECT * FROM t"), ["1,stored", "2,new"]);
+    let rejects = universe.beside("rejects.csv").display().to_string();
+    import(&universe, "k,v\n1,other\n4,more\n", &["--rejects", &rejects]);
+    assert_eq!(fs::read_to_string(rejects).expect("it was written"), "\u{feff}k,v\n1,other\n");
+    import(&universe, "k,v\n1,other\n", &["--replace"]).ok();
+    assert_eq!(universe.query("SELECT * FROM t"), ["1,other", "2,new", "4,more"]);
+}
+
+#[test]
+fn every_copy_is_atomic_and_refuses_stored_keys() {
+    let universe = Universe::with(1, TABLE);
+    let many = String::from_iter((10..5_000).map(|key| format!("{key},x\n")));
+    universe.file("equal.csv", &format!("k,v\n{many}1,stored\n"));
+    universe.file("bad.csv", &format!("k,v\n{many}seven,x\n"));
+    universe.file("good.csv", "k,v\n2,new\n");
+    for form in ["COPY t FROM 'FILE';", "\\copy t from FILE", "\\copy t from FILE csv header"] {
+        script(&universe, &form.replace("FILE", "equal.csv")).fails(&["already"]);
+        script(&universe, &form.replace("FILE", "bad.csv")).fails(&["seven"]);
+        let copy = form.replace("FILE", "good.csv");
+        let seen = script(&universe, &format!("BEGIN;\n{copy}\nSELECT v FROM t;\nROLLBACK;")).ok();
+        assert!(seen.contains("stored\nnew\n"), "{form}: {seen}");
+        assert_eq!(universe.query("SELECT * FROM t"), ["1,stored"], "{form}");
+    }
+}
+
+#[test]
+fn a_line_with_a_separator_is_no_comment() {
+    let universe = Universe::with(1, TABLE);
+    import(&universe, "k,v\n# checked by hand\n2,new\n", &[]).ok();
+    import(&universe, "k,v\n3,a\n#4,b,c\n", &[]).fails(&["line 3", "--omit-lines 3"]);
+    assert_eq!(universe.number("SELECT COUNT(*) FROM t"), 2);
+}
+
+#[test]
+fn a_guessed_type_keeps_every_digit() {
+    let universe = Universe::new(1);
+    import(&universe, "id,amount\n1,0.5\n2,90071992547409.93\n", &["--create"]).ok();
+    assert_eq!(universe.query("SELECT amount FROM t WHERE id = 2"), ["90071992547409.93"]);
+    universe.file("p-1.csv", "share\n5%\n");
+    universe.file("p-2.csv", "share\n0.05\n");
+    assert_eq!(script(&universe, "SELECT share FROM 'p-*.csv';").ok(), "share\n5%\n0.05\n");
+}
+
+#[test]
+fn a_float_takes_no_other_whole_number() {
+    let universe = Universe::with(1, "CREATE TABLE t (k FLOAT64, f FLOAT32) PRIMARY KEY (k)");
+    for lost in ["9007199254740993,0", "1e-400,0", "1,16777217.0"] {
+        import(&universe, &format!("k,f\n{lost}\n"), &[]).fails(&["would become", "--truncate"]);
+    }
+    import(&universe, "k,f\n100000000000000000000000,0.123456789\n0.00,16777216\n", &[]).ok();
+    import(&universe, "k,f\n1,16777217\n", &["--truncate"]).ok();
+}
+
+#[test]
+fn a_row_that_looks_like_a_header_returns_or_is_refused() {
+    let columns = "(k STRING(MAX), v STRING(MAX)) PRIMARY KEY (k)";
+    let rows = "INSERT INTO t (k, v) VALUES ('K', 'V'), ('k', 'v'), ('v', 'k')";
+    let universe = Universe::with(1, &format!("CREATE TABLE t {columns}; {rows}"));
+    let trip = |file: &str, options: &str| {
+        let fresh = format!("CREATE OR REPLACE TABLE u {columns};");
+        script(&universe, &format!("{fresh}\n\\copy t to {file}\n\\copy u from {file} {options}"))
+    };
+    for (file, options) in [("t.csv", ""), ("t.tsv", ""), ("t.txt", "(FORMAT text)")] {
+        trip(file, options).ok();
+        assert_eq!(universe.query("SELECT * FROM u"), universe.query("SELECT * FROM t"), "{file}");
+    }
+    trip("t.txt", "").fails(&["line 1 can be a row", "FORMAT text"]);
+    trip("t.xlsx", "").fails(&["this row from its header"]);
+    assert!(import(&universe, "k,v\na,b\n\"k\",\"v\"\n", &[]).ok().contains("imported 1 row "));
+    import(&universe, "k,v\na,b\nK,V\n", &[]).fails(&["line 3 can be a row"]);
+}
+
+#[test]
+fn a_file_with_one_column_is_text_unless_it_may_have_a_header() {
+    let universe = Universe::with(1, "CREATE TABLE t (name STRING(MAX)) PRIMARY KEY (name)");
+    universe.file("rows.txt", "Smith, John\n\\N\n");
+    script(&universe, "\\copy t from rows.txt").ok();
+    assert_eq!(universe.query("SELECT name FROM t"), ["", "\"Smith, John\""]);
+    universe.file("either.txt", "Name, First\nYoung, Al\n");
+    script(&universe, "\\copy t from either.txt").fails(&["line 1 can be a row"]);
+    script(&universe, "\\copy t to t.xlsx --format xlsx").fails(&["only a load"]);
+}
+
+#[test]
+fn a_script_changes_a_loaded_file_only_if_it_may_be_lost() {
+    let file = Universe::new(1);
+    let path = file.file("t.csv", "id\n1\n");
+    let change = |flags: &[&str]| {
+        run(meridian().arg("sql").arg(&path).args(["-e", "DELETE FROM t WHERE TRUE"]).args(flags))
+    };
+    change(&[]).fails(&["--data", "--temporary"]);
+    change(&["--temporary"]).ok();
+}
+
+#[test]
+fn a_pattern_over_links_reads_each_file_once() {
+    let universe = Universe::new(1);
+    fs::create_dir(universe.beside("parts")).expect("a folder");
+    universe.file("parts/a.csv", "n\n1\n");
+    for (link, target) in [("again", "."), ("up", "../parts"), ("b.csv", "a.csv")] {
+        symlink(target, universe.beside("parts").join(link)).expect("a link");
+    }
+    assert_eq!(script(&universe, "SELECT n FROM 'parts/**/*.csv';").ok(), "n\n1\n");
+}
+
+#[test]
+fn a_wide_pivot_is_refused() {
+    let universe = Universe::with(1, TABLE);
+    let list = |item: fn(u32) -> String| Vec::from_iter((0..1_025).map(item)).join(", ");
+    let values = list(|number| number.to_string());
+    let pivot = format!("SELECT * FROM t PIVOT (MAX(v) FOR k IN ({values}))");
+    universe.sql(&pivot).fails(&["1024 columns"]);
+    let (given, names) =
+        (list(|number| format!("1 AS c{number}")), list(|number| format!("c{number}")));
+    let unpivot = format!("SELECT * FROM (SELECT {given}) UNPIVOT (v FOR k IN ({names}))");
+    universe.sql(&unpivot).fails(&["1024 columns"]);
+}
+
+#[test]
+fn a_format_without_nanoseconds_refuses_them() {
+    let universe = Universe::new(1);
+    let export = |year: u32, target: &str| {
+        let query = format!("SELECT TIMESTAMP '{year}-01-01 00:00:00.000000001Z' AS t");
+        script(&universe, &format!("\\copy ({query}) to {target}"))
+    };
+    export(2300, "t.parquet").fails(&["only from 1677 to 2262"]);
+    export(2024, "t.txt csv").fails(&["nanoseconds"]);
+    assert!(!universe.beside("t.parquet").exists() && !universe.beside("t.txt").exists());
+    universe.file("t.csv", "2024-01-01T00:00:00.000000001Z\n");
+    script(&universe, "CREATE TABLE t (t TIMESTAMP) PRIMARY KEY (t);\n\\copy t from t.csv csv")
+        .fails(&["nanoseconds"]);
+    export(2024, "t.parquet").ok();
+    let read = script(&universe, "SELECT t FROM 't.parquet';").ok();
+    assert_eq!(read, "t\n2024-01-01T00:00:00.000000001Z\n");
+}
+
+#[test]
+fn a_damaged_page_of_parquet_is_refused() {
+    let universe = Universe::new(1);
+    let mut bytes = include_bytes!("../../files/checksums.parquet").to_vec();
+    let read = |bytes: &[u8]| {
+        fs::write(universe.beside("t.parquet"), bytes).expect("a temporary file");
+        script(&universe, "SELECT n FROM 't.parquet';")
+    };
+    assert_eq!(read(&bytes).ok(), "n\n1234567\n");
+    let value = 1_234_567_i64.to_le_bytes();
+    let at = bytes.windows(8).position(|window| window == value).expect("a plain value");
+    bytes[at] ^= 1;
+    read(&bytes).fails(&["checksum"]);
+}
