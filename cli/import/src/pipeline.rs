@@ -1,8 +1,7 @@
 //! Writes several batches concurrently, and reports them in file order.
 //!
-//! Unless the rows are sorted, the reported ones are a prefix of the file.
-//! Lines with the same key must be
-//! written in their order, so a batch waits for any running batch that writes one of its keys.
+//! Unless the rows are sorted, the reported ones are a prefix of the file. Lines with the same key
+//! must be written in their order, so a batch waits for any running batch that writes one of its keys.
 
 use crate::batches::{Batch, Batches, FileRow, hash_of};
 use crate::file::rows::{ReadError, RejectedRow};
