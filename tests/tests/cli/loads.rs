@@ -160,6 +160,19 @@ fn a_format_without_nanoseconds_refuses_them() {
 }
 
 #[test]
+fn a_nan_in_parquet_is_no_missing_value() {
+    let table = |of: &str| format!("CREATE OR REPLACE TABLE t (k INT64, v {of}) PRIMARY KEY (k);");
+    let universe = Universe::new(1);
+    script(&universe, "\\copy (SELECT 1 AS k, CAST('NaN' AS FLOAT64) AS v) to t.parquet").ok();
+    let load = |of| script(&universe, &format!("{}\n\\copy t from t.parquet", table(of)));
+    load("INT64").fails(&["NaN"]);
+    for of in ["FLOAT64", "FLOAT32", "STRING(MAX)"] {
+        load(of).ok();
+        assert_eq!(universe.query("SELECT v FROM t"), ["NaN"], "{of}");
+    }
+}
+
+#[test]
 fn a_damaged_page_of_parquet_is_refused() {
     let universe = Universe::new(1);
     let mut bytes = include_bytes!("../../files/checksums.parquet").to_vec();

@@ -13,7 +13,7 @@ pub enum Kind {
     Quoted,
     /// A number or a boolean of a format with types. A point in it is always the decimal point.
     Word,
-    /// A decimal in Parquet. Unlike those of a float, all its digits are exact.
+    /// A decimal or a NaN in Parquet. Unlike those of a float, all its digits are exact.
     Decimal,
     /// A string in JSON or Parquet, or a text in a workbook that a number would change.
     Text,

@@ -159,6 +159,10 @@ fn cell(field: &Field, schema: &Schema) -> (Kind, String) {
             let midnight = DateTime::from_timestamp(i64::from(*days) * 86_400, 0);
             (Kind::Text, midnight.map_or(OUT_OF_RANGE.into(), |at| at.date_naive().to_string()))
         }
+        // A word `NaN` would count as a missing value, as it does in JSON.
+        (Field::Float16(number), _) if number.is_nan() => (Kind::Decimal, "NaN".into()),
+        (Field::Float(number), _) if number.is_nan() => (Kind::Decimal, "NaN".into()),
+        (Field::Double(number), _) if number.is_nan() => (Kind::Decimal, "NaN".into()),
         (Field::Float16(number), _) => (Kind::Word, format!("{:?}", number.to_f32())),
         (Field::Float(number), _) => (Kind::Word, format!("{number:?}")),
         (Field::Double(number), _) => (Kind::Word, format!("{number:?}")),
