@@ -69,7 +69,7 @@ pub struct Columns {
     /// The positions of the primary key columns, in key order.
     pub key: Vec<usize>,
     /// The --map pairs, each a name in the file and the table column it maps to. An empty column
-    /// name means that the file's column is skipped.
+    /// name means that the file's column is skipped. The name `*` skips all unknown ones.
     pub map: Vec<(String, String)>,
 }
 
@@ -87,12 +87,10 @@ pub struct Matched {
 }
 
 impl Matched {
-    /// Says which names are skipped, and why.
-    pub fn remarks(&self) -> impl Iterator<Item = String> {
-        let lists =
-            [("has no such column", &self.unknown), ("computes the values", &self.generated)];
-        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-        lists.map(|(why, names)| format!("skipped, because the table {why}: {}", names.join(", ")))
+    /// Says which generated columns are skipped.
+    pub fn remark(&self) -> Option<String> {
+        let names = Some(self.generated.join(", ")).filter(|names| !names.is_empty())?;
+        Some(format!("skipped, because the table computes the values: {names}"))
     }
 }
 
@@ -168,7 +166,8 @@ impl Columns {
                     ));
                 }
                 Some(found) => matched.written.push(found),
-                None if name.trim().is_empty() || self.mapped(name).is_some() => {}
+                None if self.mapped(name).is_some() || self.skips(name) => {}
+                None if self.skips_unknown() => {}
                 None => matched.unknown.push(name.trim().to_owned()),
             }
             matched.column_indexes.push(index);
@@ -178,37 +177,16 @@ impl Columns {
         Ok(matched)
     }
 
-    /// Checks that a file has the columns that it needs.
-    ///
-    /// Names that match no column are skipped if the file covers all of the table's columns.
-    /// Otherwise an unknown name may be a misspelling of a missing column, so the error reports
-    /// both.
-    pub fn check(&self, matched: &Matched) -> Result<(), String> {
-        self.check_with(matched, |_, _| false)
-    }
-
-    /// Like [`check`](Self::check). `is_apart` says whether an unknown name is known to differ from
-    /// the column at a position.
-    pub fn check_with(
-        &self,
-        matched: &Matched,
-        is_apart: impl Fn(&str, usize) -> bool,
-    ) -> Result<(), String> {
-        let mut needed = Vec::new();
-        let mut optional = Vec::new();
-        for (index, target) in self.targets.iter().enumerate() {
-            if matched.written.contains(&index) {
-                continue;
-            }
-            if target.is_needed() {
-                needed.push(target);
-            } else if matches!(target.omitted, Omitted::Null | Omitted::Default)
-                && matched.unknown.iter().any(|name| !is_apart(name, index))
-            {
-                optional.push(target);
-            }
-        }
-        if needed.is_empty() && optional.is_empty() {
+    /// Checks that the table has each column of a file, and that the file has those that every row
+    /// needs.
+    fn check(&self, matched: &Matched) -> Result<(), String> {
+        let omitted =
+            self.targets.iter().enumerate().filter(|(index, _)| !matched.written.contains(index));
+        let (needed, optional): (Vec<&Target>, Vec<&Target>) = omitted
+            .map(|(_, target)| target)
+            .filter(|target| matches!(target.omitted, Omitted::Null | Omitted::Default))
+            .partition(|target| target.is_needed());
+        if needed.is_empty() && matched.unknown.is_empty() {
             return Ok(());
         }
         Err(self.describe_mismatch(&matched.unknown, &needed, &optional))
@@ -232,15 +210,26 @@ impl Columns {
         };
         let mut message =
             format!("table {table} has no column {}; it has {all}", unknown.join(", "));
-        if !needed.is_empty() {
+        let mut hints = Vec::new();
+        if let Some(example) = needed.iter().chain(optional).next() {
+            hints.push(format!("name its column with --map '{first}={}'", example.name));
+        }
+        if needed.is_empty() {
+            hints.push(format!("skip it with --map '{first}=', or all such with --map '*='"));
+        } else {
             message += &format!(", of which every row needs {}", list(needed));
         }
-        let example = needed.iter().chain(optional).next().map_or("", |target| &target.name);
-        message += &format!("\nHint: name its column with --map '{first}={example}'");
-        if needed.is_empty() {
-            message += &format!(", or skip it with --map '{first}='");
-        }
-        message
+        format!("{message}\nHint: {}", hints.join("; "))
+    }
+
+    /// Whether a name is empty, or --map skips it by name.
+    pub fn skips(&self, name: &str) -> bool {
+        name.trim().is_empty() || self.mapped(name) == Some("")
+    }
+
+    /// Whether the user has asked to skip the file's columns that the table lacks.
+    pub fn skips_unknown(&self) -> bool {
+        self.mapped("*") == Some("")
     }
 
     /// The column that --map assigns to a name.
@@ -383,9 +372,7 @@ pub mod tests {
         assert_eq!(matched("id,LAST_SEEN", &[]), Ok(vec![Some(0), Some(1)]));
         assert_eq!(matched("id,,Day", &[("Day", "flight date")]), Ok(vec![Some(0), None, Some(3)]));
         assert_eq!(matched("id,Notes", &[("Notes", "")]), Ok(vec![Some(0), None]));
-        // A file that has all of the table's columns may also have extra ones, which are skipped.
-        let all = "id,last_seen,lastseen,flight_date,Notes";
-        assert_eq!(matched(all, &[]).map(|column_indexes| column_indexes[4]), Ok(None));
+        assert_eq!(matched("a,id,b", &[("*", "")]), Ok(vec![None, Some(0), None]));
     }
 
     #[test]
@@ -395,6 +382,7 @@ pub mod tests {
             ("flight_date", &["every row needs: id"]),
             ("id,flight_day", &["no column flight_day;", "--map 'flight_day=last_seen'"]),
             ("nr,lastseen", &["every row needs id", "no column nr;", "--map 'nr=id'"]),
+            ("id,last_seen,lastseen,flight_date,Notes", &["no column Notes;", "--map 'Notes='"]),
             ("id,ID", &["occurs twice", "--map 'ID='"]),
         ];
         for (names, words) in table {

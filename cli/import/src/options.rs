@@ -40,7 +40,8 @@ pub struct Format {
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub columns: Vec<String>,
     /// Map a header name to a table column, for example `'Flight Date=flight_date'`. With nothing
-    /// after the `=`, that column of the file is skipped. May be repeated.
+    /// after the `=`, that column of the file is skipped, and `'*='` skips all that the table
+    /// lacks. May be repeated.
     #[arg(long, value_name = "HEADER=COLUMN", value_parser = pair)]
     pub map: Vec<(String, String)>,
     /// The columns of the cells, unless a header names only columns of the table.

@@ -1,10 +1,10 @@
 //! Writes rejected rows to a file, which the user can correct and import.
 
 use crate::file::rows::RejectedRow;
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
 
 /// Maximum number of rejected rows for which a reason is printed. All rejected rows are written to
 /// the file.
@@ -20,7 +20,8 @@ pub struct Rejects {
 }
 
 impl Rejects {
-    /// Creates or truncates the file, and copies the imported file's header into it as UTF-8.
+    /// Creates the file, and copies the imported file's header into it as UTF-8. What the file held
+    /// before is kept under another name.
     ///
     /// # Errors
     /// The file cannot be written, or is the imported file.
@@ -29,12 +30,15 @@ impl Rejects {
         if id(path).is_ok_and(|file| id(source).is_ok_and(|source| file == source)) {
             return Err(io::Error::other("this is the imported file"));
         }
-        let mut out = BufWriter::new(command::private_files::create_file(path)?);
-        if let Some(header) = header {
-            // The byte-order mark makes the next import read the file as UTF-8, even if --encoding
-            // specifies a different encoding.
-            write!(out, "\u{feff}{header}")?;
+        // The byte-order mark makes the next import read the file as UTF-8, even if --encoding
+        // specifies a different encoding.
+        let header = header.map_or(String::new(), |header| format!("\u{feff}{header}"));
+        if holds_more_than(path, &header)? {
+            let kept = keep_copy(path)?;
+            eprintln!("{}: its earlier content is now in {}", path.display(), kept.display());
         }
+        let mut out = BufWriter::new(command::private_files::create_file(path)?);
+        out.write_all(header.as_bytes())?;
         Ok(Rejects { out, shown: source.display().to_string(), count: 0 })
     }
 
@@ -64,5 +68,31 @@ impl Rejects {
     /// The file cannot be written.
     pub fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
+    }
+}
+
+/// Whether a path names a regular file with any content other than `header`.
+fn holds_more_than(path: &Path, header: &str) -> io::Result<bool> {
+    match fs::metadata(path) {
+        Ok(file) if file.is_file() && file.len() > 0 => {
+            Ok(file.len() != header.len() as u64 || fs::read(path)? != header.as_bytes())
+        }
+        _ => Ok(false),
+    }
+}
+
+/// Copies a file to the first free name of `FILE.1`, `FILE.2` and so on.
+fn keep_copy(path: &Path) -> io::Result<PathBuf> {
+    let mut number = 1_u64;
+    loop {
+        let name = path.with_added_extension(number.to_string());
+        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&name) {
+            Ok(mut copy) => {
+                io::copy(&mut File::open(path)?, &mut copy)?;
+                return copy.sync_all().map(|()| name);
+            }
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            Err(error) => return Err(error),
+        }
     }
 }

@@ -78,7 +78,6 @@ fn files_of_other_tools_give_the_clean_table() {
         (b"sep=,\r\nid,name\r\n1,Ada\r\n", PERSON, &["1|Ada"]),
         (b"id,name,\n1,Ada,\n", PERSON, &["1|Ada"]),
         (b",id,name\n0,1,Ada\n", PERSON, &["1|Ada"]),
-        (b"id,name,Remarks\n1,Ada,checked\n", PERSON, &["1|Ada"]),
         (b"id, name\n1, \"Lind, Ada\"\n", PERSON, &["1|Lind, Ada"]),
         (b"Members,\n,\nid,name\n1,Ada\n   \n2,Sam\n,\n,\n", PERSON, &["1|Ada", "2|Sam"]),
         (b"id,name\n1,Ada\n\xef\xbb\xbfID,Name\n2,Sam\n", PERSON, &["1|Ada", "2|Sam"]),
@@ -438,6 +437,23 @@ fn a_first_sheet_is_skipped_only_if_it_holds_no_table() {
         assert!(read(first, table).starts_with("sheet A ("), "{first:?}");
     }
     assert!(read(notes, notes).starts_with("sheet A ("));
+}
+
+#[test]
+fn a_second_sheet_for_the_same_table_is_not_left_out() {
+    let columns = Arc::new(crate::columns::tests::columns("id INT64 KEY, name STRING"));
+    let check = |second: &[&str], sheet: Option<&str>| {
+        let format = Format { sheet: sheet.map(str::to_owned), ..Format::default() };
+        let file = workbook(&[("A", &["id|name", "1|Ada"]), ("B", second)]);
+        let fits = |document| {
+            Input { document, format: format.clone(), columns: columns.clone() }.rows().is_ok()
+        };
+        open(&file, &format, Ok).expect("it opens").check_no_other_sheet(&format, fits)
+    };
+    let refusal = check(&["February", "name|id", "Sam|2"], None).expect_err("both fit");
+    assert!(refusal.contains("sheet B would be left out"), "{refusal}");
+    assert_eq!(check(&["id|name", "2|Sam"], Some("A")), Ok(()));
+    assert_eq!(check(&["id|price", "1|5"], None), Ok(()));
 }
 
 #[test]

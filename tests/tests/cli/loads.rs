@@ -32,6 +32,66 @@ fn an_import_passes_equal_rows_and_replaces_others_only_on_request() {
 }
 
 #[test]
+fn a_file_of_rejected_rows_keeps_those_of_an_earlier_import() {
+    let universe = Universe::with(1, TABLE);
+    let rejects = universe.beside("rejects.csv").display().to_string();
+    for row in ["2,fine", "january,x", "february,x", "march,x"] {
+        import(&universe, &format!("k,v\n{row}\n"), &["--rejects", &rejects]);
+    }
+    for (suffix, row) in [(".1", "january"), (".2", "february"), ("", "march")] {
+        let kept = fs::read_to_string(format!("{rejects}{suffix}")).expect("it was written");
+        assert_eq!(kept, format!("\u{feff}k,v\n{row},x\n"));
+    }
+}
+
+#[test]
+fn a_column_is_left_out_only_on_request() {
+    let universe = Universe::with(1, TABLE);
+    for (text, cause) in [
+        ("k,v,note\n2,new,x\n", "no column note"),
+        ("k,v,\n2,new,x\n", "column 3 has a value, but no name"),
+        (",k,v\nx,2,new\n", "column 1 has a value, but no name"),
+        (r#"{"k": 2, "v": "new", "note": "x"}"#, "no column note"),
+    ] {
+        import(&universe, text, &[]).fails(&[cause, "--map '*='"]);
+        import(&universe, text, &["--map", "*="]).ok();
+    }
+    import(&universe, ",k,v,\n0,3,numbered by pandas,\n", &[]).ok();
+    assert_eq!(universe.query("SELECT * FROM t"), ["1,stored", "2,new", "3,numbered by pandas"]);
+}
+
+#[test]
+fn a_cell_is_cut_only_on_request() {
+    let universe = Universe::with(1, "CREATE TABLE t (k INT64 PRIMARY KEY, f FLOAT32, j JSON)");
+    script(&universe, "CREATE DATABASE p DIALECT POSTGRESQL;").ok();
+    script(&universe, "USE p; CREATE TABLE t (k int PRIMARY KEY, at time);").ok();
+    for (text, database) in [
+        ("k,f\n1,1.6777217e7\n", "main"),
+        (r#"{"k": 2, "j": {"a": 1, "a": 2}}"#, "main"),
+        ("k,at\n3,12:00:00.123456789\n", "p"),
+    ] {
+        import(&universe, text, &["--database", database]).fails(&["would become", "--truncate"]);
+        import(&universe, text, &["--database", database, "--truncate"]).ok();
+    }
+    import(&universe, r#"{"k": 4, "f": 1e30, "j": {"a\":": "\u003a", "b": {}}}"#, &[]).ok();
+}
+
+#[test]
+fn a_single_column_returns_with_its_nulls_and_commas() {
+    let universe = Universe::with(
+        1,
+        "CREATE TABLE t AS SELECT v FROM UNNEST([NULL, 'a,b', 'null', NULL]) AS v;
+        CREATE TABLE u AS SELECT v FROM t WHERE FALSE",
+    );
+    for target in ["'t.xlsx' (FORMAT xlsx)", "'t.tsv'"] {
+        let file = target.split(' ').next().expect("a name");
+        let trip = format!("DELETE FROM u WHERE TRUE; COPY t TO {target}; COPY u FROM {file};");
+        script(&universe, &trip).ok();
+        assert_eq!(universe.query("SELECT v FROM u ORDER BY v"), ["", "", "\"a,b\"", "null"]);
+    }
+}
+
+#[test]
 fn every_copy_is_atomic_and_refuses_stored_keys() {
     let universe = Universe::with(1, TABLE);
     let many = String::from_iter((10..5_000).map(|key| format!("{key},x\n")));

@@ -35,6 +35,8 @@ mod table;
 mod vertical;
 mod workbook;
 
+pub use workbook::{EMPTY_TEXT_FORMULA, NULL_ROW_FORMULA};
+
 use self::parquet::Parquet;
 use crate::exit::Exit;
 use csv::Reader;
@@ -169,9 +171,12 @@ impl<'w> Printer<'w> {
     /// The output cannot be written.
     pub fn row(&mut self, row: Row) -> io::Result<()> {
         self.rows += 1;
+        if self.style.format == RowFormat::Xlsx {
+            workbook::check_is_no_header(&row, &self.headings, self.rows)?;
+        }
         if self.style.refuses_formulas {
             if self.style.format == RowFormat::Xlsx {
-                workbook::check_returns(&row, &self.headings, self.rows)?;
+                workbook::check_no_formula(&row, self.rows)?;
             } else {
                 let mut cells = row.iter().zip(&self.headings);
                 cells.try_for_each(|(value, of)| check_no_formula(value, &of.name, self.rows))?;

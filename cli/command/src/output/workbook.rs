@@ -1,7 +1,7 @@
 //! Writes results as an Excel workbook. Rows wait in a temporary file.
 //!
-//! No value runs as a formula. A value that a spreadsheet would round is written as text. An empty
-//! text is `=""`, because a workbook has no other way to tell it from NULL.
+//! No value runs as a formula. A value that a spreadsheet would round is written as text. Two constant
+//! formulas, which show nothing, mark what a workbook cannot otherwise tell from a missing value.
 
 use super::Heading;
 use super::csv::looks_like_header;
@@ -9,6 +9,11 @@ use rust_xlsxwriter::{Format, XlsxError};
 use sql::{Type, Value};
 use std::io::{self, Write};
 use std::ops::Range;
+
+/// The formula for an empty text.
+pub const EMPTY_TEXT_FORMULA: &str = r#""""#;
+/// The formula in the first cell of a row of NULLs, which would otherwise be a gap.
+pub const NULL_ROW_FORMULA: &str = "T(0)";
 
 /// A sheet has this many rows below its header.
 const ROWS_MAX: u32 = (1 << 20) - 1;
@@ -52,6 +57,10 @@ impl Workbook {
             return Err(io::Error::other(message));
         }
         self.rows += 1;
+        if row.iter().all(Value::is_null) {
+            let sheet = self.file.worksheet_from_index(0).map_err(io::Error::other)?;
+            sheet.write_formula(self.rows, 0, NULL_ROW_FORMULA).map_err(io::Error::other)?;
+        }
         for (value, column) in row.iter().zip(0..) {
             self.write_cell(column, value).map_err(|error| {
                 let name = &self.names[usize::from(column)];
@@ -82,7 +91,7 @@ impl Workbook {
         match (value, time, exact_number(value)) {
             (Value::Null, ..) => return Ok(()),
             (Value::String(text), ..) if text.is_empty() => {
-                sheet.write_formula(self.rows, column, r#"="""#)
+                sheet.write_formula(self.rows, column, EMPTY_TEXT_FORMULA)
             }
             (Value::Bool(truth), ..) => sheet.write_boolean(self.rows, column, *truth),
             (_, Some((days, format)), _) => {
@@ -95,21 +104,30 @@ impl Workbook {
     }
 }
 
-/// Checks that a row needs no formula, and that an import would read it back.
-pub fn check_returns(row: &[Value], headings: &[Heading], number: u64) -> io::Result<()> {
+/// Checks that an import would not skip a row as a repeated header.
+pub fn check_is_no_header(row: &[Value], headings: &[Heading], number: u64) -> io::Result<()> {
+    if !looks_like_header(row, headings) {
+        return Ok(());
+    }
+    Err(io::Error::other(format!(
+        "row {number}: a workbook cannot tell this row from its header\n\
+         Hint: CSV, Parquet and JSON keep it"
+    )))
+}
+
+/// Checks that a row needs no formula.
+pub fn check_no_formula(row: &[Value], number: u64) -> io::Result<()> {
     let lost = if row.iter().any(|value| matches!(value, Value::String(text) if text.is_empty())) {
-        "an empty text from NULL, without the formula =\"\""
+        "an empty text from NULL"
     } else if row.iter().all(Value::is_null) {
         "a row of NULLs from a gap"
-    } else if looks_like_header(row, headings) {
-        "this row from its header"
     } else {
         return Ok(());
     };
     Err(io::Error::other(format!(
-        "row {number}: a workbook cannot tell {lost}\nHint: .parquet and .json keep it; to write the \
-         workbook anyway, redirect the query's output with --format xlsx, or use GoogleSQL's COPY … \
-         (FORMAT xlsx)"
+        "row {number}: without a formula, a workbook cannot tell {lost}\nHint: .parquet and .json \
+         keep it; to allow the formula, redirect the query's output with --format xlsx, or use \
+         GoogleSQL's COPY … (FORMAT xlsx)"
     )))
 }
 

@@ -4,8 +4,10 @@ use super::cells::{Cell, Kind, shortened};
 use super::layout::{COMMENT, Layout, has_hash_in_cell, has_separator, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
+use super::workbook::NULL_ROW;
 use crate::columns::{Columns, Matched};
 use crate::values::guess::{is_data, is_number_or_truth, may_be};
+use crate::values::numbers::is_digits;
 use command::input::Lines;
 use command::output::plural;
 use std::sync::Arc;
@@ -15,7 +17,7 @@ pub struct DelimitedRows {
     pub layout: Layout,
     columns: Arc<Columns>,
     matched: Arc<Matched>,
-    /// The positions that have no name in the header, and have had no value so far.
+    /// The positions that have no name in the header.
     unnamed: Vec<usize>,
     /// The cells of the header, without the spaces around them.
     header_names: Vec<String>,
@@ -34,7 +36,11 @@ impl DelimitedRows {
     pub fn new(mut lines: Lines, is_sheet: bool, input: &Input) -> Result<DelimitedRows, String> {
         let Input { format, columns, .. } = input;
         let sheet_format = is_sheet.then(|| format.of_sheet());
-        let layout = recognise(&mut lines, sheet_format.as_ref().unwrap_or(format), columns)?;
+        let mut layout = recognise(&mut lines, sheet_format.as_ref().unwrap_or(format), columns)?;
+        // A header with one name shows no separator.
+        if layout.names.len() == 1 && format.delimiter.is_none() && input.document.is_named_tsv() {
+            layout.dialect.delimiter = b'\t';
+        }
         let matched =
             columns.match_names(layout.names.iter().map(String::as_str)).map_err(|reason| {
                 let may_be_row =
@@ -45,8 +51,8 @@ impl DelimitedRows {
                     reason
                 }
             })?;
-        let is_unnamed =
-            |index: &usize| format.columns.is_empty() && layout.names[*index].trim().is_empty();
+        let is_skipped = !format.columns.is_empty() || columns.skips_unknown();
+        let is_unnamed = |index: &usize| !is_skipped && layout.names[*index].trim().is_empty();
         let header = layout.header.iter().flat_map(|header| header.cells.iter());
         let rows = DelimitedRows {
             header_names: header.map(|cell| cell.text.trim().to_owned()).collect(),
@@ -120,7 +126,10 @@ impl DelimitedRows {
         } else {
             format!("{}, {document}", self.layout.describe())
         };
-        self.matched.remarks().fold(layout, |all, remark| format!("{all}; {remark}"))
+        match self.matched.remark() {
+            Some(remark) => format!("{layout}; {remark}"),
+            None => layout,
+        }
     }
 
     pub fn next(&mut self, remarks: &Remarks) -> Result<Option<RawRow>, ReadError> {
@@ -137,11 +146,11 @@ impl DelimitedRows {
                 Err(NoRecord::Line(bad)) => return Err(self.refuse_line(bad)),
             };
             let width = self.matched.column_indexes.len();
+            let is_empty = record.raw.trim_matches([',', ' ', '\r', '\n']).is_empty();
             if self.is_sheet {
                 self.complete_sheet_row(&mut record);
             }
             let found = record.cells.spans.len();
-            let is_empty = record.raw.trim_matches([',', ' ', '\r', '\n']).is_empty();
             if self.is_sheet && is_empty || found != width && record.cells.filled() == 0 {
                 continue;
             }
@@ -165,11 +174,13 @@ impl DelimitedRows {
             if self.repeats_header(&record, remarks)? {
                 continue;
             }
-            self.remark_on(&record, remarks);
+            self.remark_on_quotes(&record, remarks);
             let reason = if self.doubts_quotes && self.swallows_rows(&record) {
                 Some(swallowed(&record))
+            } else if has_other_cells {
+                Some(count(&record, width))
             } else {
-                has_other_cells.then(|| count(&record, width))
+                self.unnamed_value(&record)
             };
             let Record { line, raw, cells, .. } = record;
             return match reason {
@@ -204,6 +215,10 @@ impl DelimitedRows {
     fn complete_sheet_row(&mut self, record: &mut Record) {
         record.line -= self.breaks;
         self.breaks += record.breaks();
+        if let Some(rest) = record.raw.strip_prefix(NULL_ROW) {
+            record.raw = rest.to_owned();
+            record.cells.spans[0].0 = 0..0;
+        }
         for (range, kind) in &mut record.cells.spans {
             *kind = match (*kind, &record.cells.text[range.clone()]) {
                 (Kind::Bare, "") => Kind::Bare,
@@ -219,18 +234,22 @@ impl DelimitedRows {
         }
     }
 
-    /// Reports a value that is skipped, and a quote that may have joined rows.
-    fn remark_on(&mut self, record: &Record, remarks: &Remarks) {
-        self.unnamed.retain(|index| {
-            let is_blank = record.cells.iter().nth(*index).is_none_or(Cell::is_blank);
-            if !is_blank {
-                remarks.add(
-                    &format!("column {} is left out, because it has no name", index + 1),
-                    record.line,
-                );
-            }
-            is_blank
-        });
+    /// Refuses a value in a column without a name. A first column with whole numbers is no data:
+    /// pandas and R number the rows there.
+    fn unnamed_value(&self, record: &Record) -> Option<String> {
+        let has_value = |index: &&usize| {
+            let cell = record.cells.iter().nth(**index).filter(|cell| !cell.is_blank());
+            cell.is_some_and(|cell| **index > 0 || !is_digits(cell.text))
+        };
+        let number = self.unnamed.iter().find(has_value)? + 1;
+        Some(format!(
+            "column {number} has a value, but no name\n\
+             Hint: name all cells with --header --columns, or skip it with --map '*='"
+        ))
+    }
+
+    /// Reports a quote that may have joined rows.
+    fn remark_on_quotes(&self, record: &Record, remarks: &Remarks) {
         if !self.doubts_quotes && self.layout.names.len() > 1 && self.swallows_rows(record) {
             remarks.add(
                 "a quoted cell spans lines that look like rows; --quote none reads them so",

@@ -40,9 +40,16 @@ pub struct Document {
 enum Form {
     Text {
         is_named_json: bool,
+        is_named_tsv: bool,
     },
-    /// A sheet, with its description and its width. The source is the sheet as CSV.
-    Sheet(String, usize),
+    /// The source is the sheet as CSV.
+    Sheet {
+        description: String,
+        width: usize,
+        workbook: Source,
+        /// The names of the visible sheets that follow it, unless the user has chosen it.
+        later: Vec<String>,
+    },
     Parquet,
 }
 
@@ -94,20 +101,63 @@ impl Document {
         if has_magic(b"ORC") {
             return Err("is an ORC file\nHint: export it as Parquet or CSV".into());
         }
-        let text = Form::Text { is_named_json: is_named_json(path) };
+        let name = path.to_string_lossy().to_lowercase();
+        let is_named_tsv = name.trim_end_matches(".gz").ends_with(".tsv");
+        let text = Form::Text { is_named_json: is_named_json(path), is_named_tsv };
         examine(Document { source, form: if has_magic(b"PAR1") { Form::Parquet } else { text } })
     }
 
     /// The most cells in a row of a sheet, or 0 for other documents.
     pub fn width(&self) -> usize {
-        if let Form::Sheet(_, width) = self.form { width } else { 0 }
+        if let Form::Sheet { width, .. } = self.form { width } else { 0 }
+    }
+
+    pub fn is_named_tsv(&self) -> bool {
+        matches!(self.form, Form::Text { is_named_tsv: true, .. })
+    }
+
+    /// Checks that no later sheet has rows for the same table, because they would be left out.
+    ///
+    /// # Errors
+    /// Such a sheet `fits`.
+    pub fn check_no_other_sheet(
+        &self,
+        format: &Format,
+        fits: impl Fn(Document) -> bool,
+    ) -> Result<(), String> {
+        let Form::Sheet { workbook: source, later, .. } = &self.form else { return Ok(()) };
+        if later.is_empty() {
+            return Ok(());
+        }
+        let mut workbook = Workbook::open(source.whole().map_err(unreadable)?)?;
+        for name in later {
+            if let Ok(Some(sheet)) = workbook.csv(name, format)
+                && sheet.holds_table
+                && fits(Document::of_sheet(sheet, String::new(), source, &[]))
+            {
+                return Err(format!(
+                    "several sheets fit the table, so the rows of sheet {name} would be left out\n\
+                     Hint: import each with --sheet NAME; the workbook has {}",
+                    workbook.choose(None)?.join(", ")
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn of_sheet(sheet: Sheet, description: String, workbook: &Source, later: &[String]) -> Self {
+        let (width, workbook, later) = (sheet.width, workbook.clone(), later.to_vec());
+        let form = Form::Sheet { description, width, workbook, later };
+        Document { source: Source::of(sheet.text), form }
     }
 
     /// Reads from the beginning.
     pub fn read(&self, format: &Format) -> Result<Reading, String> {
         match &self.form {
-            Form::Text { is_named_json } => self.text(format, *is_named_json).map_err(unreadable),
-            Form::Sheet(description, _) => {
+            Form::Text { is_named_json, .. } => {
+                self.text(format, *is_named_json).map_err(unreadable)
+            }
+            Form::Sheet { description, .. } => {
                 let (bytes, progress) = self.source.read().map_err(unreadable)?;
                 let content = Content::Sheet(skip(Lines::new(bytes), format).map_err(unreadable)?);
                 Ok(Reading { content, progress, description: description.clone() })
@@ -178,28 +228,28 @@ fn first_sheet<T>(
 ) -> Result<T, String> {
     let mut workbook = Workbook::open(source.whole().map_err(unreadable)?)?;
     let mut refusal = None;
-    let mut accept = |Sheet { text, width, .. }: Sheet, name: String, skipped: &str| {
-        let form = Form::Sheet(format!("{skipped}{name}"), width);
-        let found = examine(Document { source: Source::of(text), form });
+    let mut accept = |sheet: Sheet, name: String, skipped: &str, later: &[String]| {
+        let found = examine(Document::of_sheet(sheet, format!("{skipped}{name}"), source, later));
         found.map_err(|reason| _ = refusal.get_or_insert(format!("{name}: {reason}"))).ok()
     };
     let (mut skipped, mut notes) = (String::new(), Vec::new());
-    for name in workbook.choose(format.sheet.as_deref())? {
-        let reason = match workbook.csv(&name, format)? {
+    let names = workbook.choose(format.sheet.as_deref())?;
+    for (index, name) in names.iter().enumerate() {
+        let reason = match workbook.csv(name, format)? {
             Some(sheet) if sheet.holds_table => {
-                match accept(sheet, workbook.describe(&name), &skipped) {
+                match accept(sheet, workbook.describe(name), &skipped, &names[index + 1..]) {
                     Some(found) => return Ok(found),
                     None => "does not fit the table",
                 }
             }
             sheet => {
-                notes.extend(sheet.map(|sheet| (sheet, workbook.describe(&name))));
+                notes.extend(sheet.map(|sheet| (sheet, workbook.describe(name))));
                 "holds no table"
             }
         };
         skipped += &format!("sheet {name} is skipped, because it {reason}; ");
     }
-    let found = notes.into_iter().find_map(|(sheet, name)| accept(sheet, name, ""));
+    let found = notes.into_iter().find_map(|(sheet, name)| accept(sheet, name, "", &[]));
     found.ok_or_else(|| refusal.unwrap_or_else(|| "is empty; a row must name the columns".into()))
 }
 

@@ -181,8 +181,9 @@ impl Head {
             let (known, dialect, names) =
                 readings.min_by_key(|(known, _, names)| (Reverse(*known), names.concat().len()))?;
             let matched = columns.match_names(names.iter().map(String::as_str));
+            let named = names.iter().filter(|name| !columns.skips(name)).count();
             // Every name on this line matches a column, so later lines are not examined.
-            if known > 0 && matched.is_ok_and(|all| all.unknown.is_empty()) {
+            if known > 0 && matched.is_ok() && known >= named {
                 return Some((index, dialect));
             }
             if known > most {

@@ -7,6 +7,7 @@ use calamine::{
     DataRef, ExcelDateTime, ExcelDateTimeType, Reader, SheetType, SheetVisible, Xlsx, XlsxError,
 };
 use chrono::{NaiveDate, NaiveTime, TimeDelta};
+use command::output::{EMPTY_TEXT_FORMULA, NULL_ROW_FORMULA};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 use std::ops::Range;
@@ -23,6 +24,9 @@ const SERIAL_OF_1904: f64 = 1_462.0;
 
 /// Notes have at most this many lines.
 const NOTE_LINES_MAX: usize = 20;
+
+/// The line for a row of NULLs that an export has marked. An empty line is only a gap.
+pub const NULL_ROW: &str = "null";
 
 /// A sheet as CSV.
 pub struct Sheet {
@@ -84,9 +88,13 @@ impl Workbook {
         let (mut width, mut words, mut has_pair) = (0, Vec::new(), false);
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
             let (row, column) = cell.pos;
-            // Programs write a missing value as an empty text too, so only this formula is one.
-            let empty_text = cell.formula.clone().filter(|formula| formula == r#""""#);
-            if let (DataRef::Empty, Some(formula), None) = (&cell.value, &cell.formula, &empty_text)
+            // Programs write a missing value as an empty text too, so only these formulas count.
+            let marked = match cell.formula.as_deref() {
+                Some(EMPTY_TEXT_FORMULA) => Some(EMPTY_TEXT_FORMULA.to_owned()),
+                Some(NULL_ROW_FORMULA) if column == 0 => Some(NULL_ROW.to_owned()),
+                _ => None,
+            };
+            if let (DataRef::Empty, Some(formula), None) = (&cell.value, &cell.formula, &marked)
                 && u64::from(row) >= format.skip_lines
                 && !format.omit_lines.contains(&(u64::from(row) + 1))
             {
@@ -96,7 +104,7 @@ impl Workbook {
                     u64::from(row) + 1
                 ));
             }
-            let Some(text) = empty_text.or_else(|| spelled(&cell.value)) else { continue };
+            let Some(text) = marked.or_else(|| spelled(&cell.value)) else { continue };
             if last >= Some((row, column)) || row >= SHEET_SIZE.0 || column >= SHEET_SIZE.1 {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }

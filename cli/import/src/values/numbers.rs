@@ -181,11 +181,12 @@ pub fn is_lost_in(value: &Value, text: &str) -> bool {
         return !significant(text).is_empty();
     }
     let unsigned = text.trim().trim_start_matches(['-', '+']);
-    let whole = unsigned.strip_suffix(".0").unwrap_or(unsigned);
     float.abs() >= (1_u64 << digits) as f64
-        && is_digits(whole)
-        && significant(whole) != significant(&format!("{float:.0}"))
-        && significant(whole) != significant(&value.to_string())
+        && integer(unsigned).is_ok_and(|whole| {
+            is_digits(&whole)
+                && significant(&whole) != significant(&format!("{float:.0}"))
+                && significant(&whole) != significant(&value.to_string())
+        })
 }
 
 /// What a FLOAT64 keeps of a number.

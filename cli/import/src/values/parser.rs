@@ -96,8 +96,8 @@ impl CellParser {
     /// Returns why the cell cannot be converted, and which option would help.
     pub fn read(&self, cell: Cell<'_>, column: usize) -> Result<Value, String> {
         let value = self.convert(cell, column)?;
-        if numbers::is_lost_in(&value, cell.text) && !self.options().truncate {
-            let text = shortened(cell.text);
+        if is_cut(&value, cell.text) && !self.options().truncate {
+            let (text, value) = (shortened(cell.text), shortened(&value.to_string()));
             return Err(format!("'{text}' would become {value}\nHint: --truncate allows that"));
         }
         Ok(value)
@@ -276,6 +276,32 @@ impl CellParser {
             None => Ok(self.survey()?.has_documents(column)),
         }
     }
+}
+
+/// Whether a value lacks a part of the text from which it was read.
+fn is_cut(value: &Value, text: &str) -> bool {
+    match value {
+        Value::Time(_) => text.split_once('.').is_some_and(|(_, fraction)| {
+            fraction.bytes().take_while(u8::is_ascii_digit).skip(6).any(|digit| digit != b'0')
+        }),
+        // An object keeps only one of the members that share a name.
+        Value::Json(kept) => kept.starts_with(['{', '[']) && members(kept) < members(text),
+        _ => numbers::is_lost_in(value, text),
+    }
+}
+
+/// Counts the members of all objects in a valid document.
+fn members(document: &str) -> usize {
+    let (mut bytes, mut is_quoted, mut count) = (document.bytes(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_quoted = !is_quoted,
+            b':' if !is_quoted => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 fn has_nanos(value: &Value) -> bool {
