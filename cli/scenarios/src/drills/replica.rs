@@ -10,7 +10,7 @@ use crate::cast::Cast;
 use crate::fronts::Stop;
 use client::{Timestamp, TimestampBound};
 use sim::history::Violation;
-use sql::{ChangeBatch, ChangeKind, Code, Database, Error, SavedDatabase, Value};
+use sql::{ChangeBatch, ChangeKind, Code, Database, Error, SavedDatabase, StoredSettings, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,8 +74,17 @@ impl Cast<'_> {
             (replica.positions[0], replica.positions[replica.positions.len() / 3]);
         self.journal.borrow_mut().replica = Some(replica);
 
+        self.keep_versions("2d").await?;
         let restored =
             self.persist("a restore", async || Ok(restore(database, middle).await?)).await?;
+        // Otherwise the copy could inherit the period from `main`.
+        self.keep_versions("3d").await?;
+        let kept = self.persist("the settings", async || Ok(settings(database).await?)).await?;
+        let kept = kept.retention(restored.prefix());
+        if kept != Some(Duration::from_hours(48)) {
+            let message = format!("a restore has made {kept:?} of a retention of two days");
+            return Err(Violation::new("replay", "F13", message));
+        }
         let mut replica = self.snapshot(database, TimestampBound::ReadTimestamp(start)).await?;
         self.advance(&mut replica, &restored, usize::MAX, Some(middle)).await?;
         if middle < end {
@@ -86,6 +95,12 @@ impl Cast<'_> {
             async || database.leased_schema().trim_streams(later).await.map_err(Stop::passing);
         self.persist("the deletion of old records", trim).await?;
         self.refuses(database, start, "F12", "whose records are deleted").await
+    }
+
+    async fn keep_versions(&self, period: &str) -> Result<(), Violation> {
+        let sql = format!("ALTER DATABASE SET OPTIONS (version_retention_period = '{period}')");
+        let alter = async || self.database.session().execute(&sql).await.map_err(Stop::passing);
+        self.persist(&sql, alter).await.map(drop)
     }
 
     /// Applies so many batches of a database's stream, or those up to a timestamp.
@@ -195,10 +210,15 @@ async fn restore(database: &Database, at: Timestamp) -> Result<Arc<Database>, Er
     }
     let snapshot = database.client().snapshot(TimestampBound::ReadTimestamp(at))?;
     let catalog = snapshot.scan_all(&sql::catalog::store::rows_range(prefix)).await?;
-    let saved = SavedDatabase { prefix, catalog, at, settings: Default::default() };
+    let saved = SavedDatabase { prefix, catalog, at, settings: settings(database).await? };
     let rows = snapshot.scan_all(&saved.range()).await?;
     databases.restore(&saved, rows.into_iter().map(Ok), "restored", &|_| {}).await?;
     databases.open("restored").await
+}
+
+async fn settings(database: &Database) -> Result<StoredSettings, Error> {
+    let snapshot = database.client().snapshot(TimestampBound::Strong)?;
+    Ok(StoredSettings::read(database.client(), &snapshot).await?)
 }
 
 fn number(value: &Value) -> Option<i64> {
