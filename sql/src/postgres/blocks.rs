@@ -86,6 +86,8 @@ impl Connection {
     }
 
     pub(super) fn check_writable(&self, tag: &str) -> Result<()> {
+        // Only statements of PostgreSQL's dialect have a tag.
+        let tag = if tag.is_empty() { "this statement" } else { tag };
         let refusal = |place: &str| {
             SqlState::ReadOnlySqlTransaction.error(format!("cannot execute {tag} in {place}"))
         };
