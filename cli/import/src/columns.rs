@@ -222,6 +222,11 @@ impl Columns {
         format!("{message}\nHint: {}", hints.join("; "))
     }
 
+    /// Whether a name stands for a column, or --map skips it.
+    pub fn has(&self, name: &str) -> bool {
+        self.mapped(name).is_some() || self.count_known([name].into_iter()) > 0
+    }
+
     /// Whether a name is empty, or --map skips it by name.
     pub fn skips(&self, name: &str) -> bool {
         name.trim().is_empty() || self.mapped(name) == Some("")

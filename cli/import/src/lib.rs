@@ -347,16 +347,10 @@ fn open(catalog: &Catalog, options: &Options) -> Result<Feed, Exit> {
     };
     let input =
         Document::open(&options.file, format, fitting).map_err(|reason| options.failure(reason))?;
-    check_no_other_sheet(&input, options)?;
+    input
+        .check_no_other_sheet(&options.loading.format)
+        .map_err(|reason| options.failure(reason))?;
     Feed::reading(&input, options)
-}
-
-fn check_no_other_sheet(input: &Input, options: &Options) -> Result<(), Exit> {
-    let format = &options.loading.format;
-    let fits = |document: Document| {
-        Input { document, format: format.clone(), columns: input.columns.clone() }.rows().is_ok()
-    };
-    input.document.check_no_other_sheet(format, fits).map_err(|reason| options.failure(reason))
 }
 
 /// Creates a table for the file, and returns its rows.
@@ -398,7 +392,10 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
     })?;
     // At the prompt, the other sheets become tables of their own.
     if !options.mirrors_file || loading.table.is_some() {
-        check_no_other_sheet(&design.input, options)?;
+        design
+            .input
+            .check_no_other_sheet(&options.loading.format)
+            .map_err(|reason| options.failure(reason))?;
     }
     print(format_args!("{};", design.statement));
     design.remarks.iter().for_each(|remark| eprintln!("{}: {remark}", options.file.display()));

@@ -20,7 +20,7 @@ pub struct Format {
     /// Read the text in this encoding, for example `windows-1252`, `utf-16le` or `shift_jis`.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
-    /// Read this sheet of a workbook [default: the first that fits the table].
+    /// Read this sheet of a workbook [default: the one that fits the table].
     #[arg(long, value_name = "NAME")]
     pub sheet: Option<String>,
     /// Skip this many lines at the beginning of the file.
@@ -92,7 +92,8 @@ pub struct ValueFormat {
     /// Choose what the strings of a JSON file are in a JSON column.
     #[arg(long, value_enum, value_name = "FORM")]
     pub json_strings: Option<JsonStrings>,
-    /// Truncate timestamps to whole microseconds, and let floats round whole or tiny numbers.
+    /// Cut times to whole microseconds, let floats round whole or tiny numbers, and keep only one of
+    /// the JSON members that share a name.
     #[arg(long)]
     pub truncate: bool,
     /// Whether texts such as `NA` are NULL in columns other than STRING, and STRING takes

@@ -3,6 +3,7 @@
 use crate::file::rows::RejectedRow;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -26,18 +27,14 @@ impl Rejects {
     /// # Errors
     /// The file cannot be written, or is the imported file.
     pub fn create(path: &Path, source: &Path, header: Option<&str>) -> io::Result<Rejects> {
-        let id = |path| fs::metadata(path).map(|metadata| (metadata.dev(), metadata.ino()));
+        let id = |path| fs::metadata(path).map(|file| id(&file));
         if id(path).is_ok_and(|file| id(source).is_ok_and(|source| file == source)) {
             return Err(io::Error::other("this is the imported file"));
         }
         // The byte-order mark makes the next import read the file as UTF-8, even if --encoding
         // specifies a different encoding.
         let header = header.map_or(String::new(), |header| format!("\u{feff}{header}"));
-        if holds_more_than(path, &header)? {
-            let kept = keep_copy(path)?;
-            eprintln!("{}: its earlier content is now in {}", path.display(), kept.display());
-        }
-        let mut out = BufWriter::new(command::private_files::create_file(path)?);
+        let mut out = BufWriter::new(open(path, &header)?);
         out.write_all(header.as_bytes())?;
         Ok(Rejects { out, shown: source.display().to_string(), count: 0 })
     }
@@ -71,6 +68,25 @@ impl Rejects {
     }
 }
 
+/// Opens the file for new content. If it is the standard output or error, rows are added to that.
+fn open(path: &Path, header: &str) -> io::Result<File> {
+    for stream in [io::stdout().as_fd(), io::stderr().as_fd()] {
+        let stream = File::from(stream.try_clone_to_owned()?);
+        if fs::metadata(path).is_ok_and(|of| stream.metadata().is_ok_and(|to| id(&of) == id(&to))) {
+            return Ok(stream);
+        }
+    }
+    if holds_more_than(path, header)? {
+        let kept = keep_copy(path)?;
+        eprintln!("{}: its earlier content is now in {}", path.display(), kept.display());
+    }
+    command::private_files::create_file(path)
+}
+
+fn id(file: &fs::Metadata) -> (u64, u64) {
+    (file.dev(), file.ino())
+}
+
 /// Whether a path names a regular file with any content other than `header`.
 fn holds_more_than(path: &Path, header: &str) -> io::Result<bool> {
     match fs::metadata(path) {
@@ -85,7 +101,7 @@ fn holds_more_than(path: &Path, header: &str) -> io::Result<bool> {
 fn keep_copy(path: &Path) -> io::Result<PathBuf> {
     let mut number = 1_u64;
     loop {
-        let name = path.with_added_extension(number.to_string());
+        let name = path.canonicalize()?.with_added_extension(number.to_string());
         match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&name) {
             Ok(mut copy) => {
                 io::copy(&mut File::open(path)?, &mut copy)?;

@@ -136,7 +136,9 @@ impl Table {
 fn design(path: &str, request: Request) -> Result<Design, ReadError> {
     let request = Request { keeps_order: true, keeps_script: true, ..request };
     let document = Document::open(Path::new(path), &request.format, Ok).map_err(ReadError::File)?;
-    create::design(document, &request)
+    let design = create::design(document, &request)?;
+    design.input.check_no_other_sheet(&request.format).map_err(ReadError::File)?;
+    Ok(design)
 }
 
 /// The columns of a file. The number of a row is the last column, if there is one.

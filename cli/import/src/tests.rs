@@ -445,14 +445,15 @@ fn a_second_sheet_for_the_same_table_is_not_left_out() {
     let check = |second: &[&str], sheet: Option<&str>| {
         let format = Format { sheet: sheet.map(str::to_owned), ..Format::default() };
         let file = workbook(&[("A", &["id|name", "1|Ada"]), ("B", second)]);
-        let fits = |document| {
-            Input { document, format: format.clone(), columns: columns.clone() }.rows().is_ok()
-        };
-        open(&file, &format, Ok).expect("it opens").check_no_other_sheet(&format, fits)
+        let document = open(&file, &format, Ok).expect("it opens");
+        Input { document, format: format.clone(), columns: columns.clone() }
+            .check_no_other_sheet(&format)
     };
     let refusal = check(&["February", "name|id", "Sam|2"], None).expect_err("both fit");
     assert!(refusal.contains("sheet B would be left out"), "{refusal}");
     assert_eq!(check(&["id|name", "2|Sam"], Some("A")), Ok(()));
+    assert!(check(&["id|name|note", "2|Sam|new"], None).is_err());
+    assert_eq!(check(&["id|name"], None), Ok(()));
     assert_eq!(check(&["id|price", "1|5"], None), Ok(()));
 }
 

@@ -45,17 +45,32 @@ fn a_file_of_rejected_rows_keeps_those_of_an_earlier_import() {
 }
 
 #[test]
+fn rejected_rows_can_join_a_log() {
+    let universe = Universe::with(1, TABLE);
+    let log = universe.file("log", "earlier\n");
+    let appended = fs::File::options().append(true).open(&log).expect("it exists");
+    let mut command = universe.command("import");
+    command.args(["--table=t", "--rejects=/dev/stdout"]).arg(universe.file("t.csv", "k,v\nx,y\n"));
+    command.stdout(appended).status().expect("it runs");
+    let log = fs::read_to_string(log).expect("it was written");
+    assert!(log.starts_with("earlier\n\u{feff}k,v\nx,y\nimported 0 rows"), "{log}");
+}
+
+#[test]
 fn a_column_is_left_out_only_on_request() {
     let universe = Universe::with(1, TABLE);
     for (text, cause) in [
         ("k,v,note\n2,new,x\n", "no column note"),
         ("k,v,\n2,new,x\n", "column 3 has a value, but no name"),
         (",k,v\nx,2,new\n", "column 1 has a value, but no name"),
+        (",k,v\n90210,2,new\n", "column 1 has a value, but no name"),
+        (r#"{"k": 2, "v": "new", "": 5}"#, "a member has no name"),
         (r#"{"k": 2, "v": "new", "note": "x"}"#, "no column note"),
     ] {
         import(&universe, text, &[]).fails(&[cause, "--map '*='"]);
         import(&universe, text, &["--map", "*="]).ok();
     }
+    import(&universe, ",k,v\n1,7,a\n0,8,b\n", &[]).fails(&["line 3", "but no name"]);
     import(&universe, ",k,v,\n0,3,numbered by pandas,\n", &[]).ok();
     assert_eq!(universe.query("SELECT * FROM t"), ["1,stored", "2,new", "3,numbered by pandas"]);
 }
@@ -89,6 +104,10 @@ fn a_single_column_returns_with_its_nulls_and_commas() {
         script(&universe, &trip).ok();
         assert_eq!(universe.query("SELECT v FROM u ORDER BY v"), ["", "", "\"a,b\"", "null"]);
     }
+    assert_eq!(script(&universe, "SELECT COUNT(*) AS n FROM 't.xlsx';").ok(), "n\n4\n");
+    universe.file("places.tsv", "place\nParis,FR\n1,2\n3,4\n");
+    let first = script(&universe, "SELECT * FROM 'places.tsv' LIMIT 1;").ok();
+    assert_eq!(first, "place\n\"Paris,FR\"\n");
 }
 
 #[test]
@@ -149,6 +168,8 @@ fn a_row_that_looks_like_a_header_returns_or_is_refused() {
         trip(file, options).ok();
         assert_eq!(universe.query("SELECT * FROM u"), universe.query("SELECT * FROM t"), "{file}");
     }
+    script(&universe, "DELETE FROM u WHERE TRUE; COPY t TO 't.csv'; COPY u FROM 't.csv';").ok();
+    assert_eq!(universe.query("SELECT * FROM u"), universe.query("SELECT * FROM t"));
     trip("t.txt", "").fails(&["line 1 can be a row", "FORMAT text"]);
     trip("t.xlsx", "").fails(&["this row from its header"]);
     assert!(import(&universe, "k,v\na,b\n\"k\",\"v\"\n", &[]).ok().contains("imported 1 row "));

@@ -36,7 +36,7 @@ pub struct NewColumn {
 
 pub fn read(document: &Document, format: &Format, keeps_script: bool) -> Result<Named, String> {
     let named = match document.read(format)?.content {
-        Content::Text(lines) => of_header(lines, format.clone(), 0, keeps_script)?,
+        Content::Text(lines) => of_header(lines, document.adapted(format), 0, keeps_script)?,
         Content::Sheet(lines) => {
             of_header(lines, format.of_sheet(), document.width(), keeps_script)?
         }

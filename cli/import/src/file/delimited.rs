@@ -7,7 +7,6 @@ use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use super::workbook::NULL_ROW;
 use crate::columns::{Columns, Matched};
 use crate::values::guess::{is_data, is_number_or_truth, may_be};
-use crate::values::numbers::is_digits;
 use command::input::Lines;
 use command::output::plural;
 use std::sync::Arc;
@@ -19,6 +18,8 @@ pub struct DelimitedRows {
     matched: Arc<Matched>,
     /// The positions that have no name in the header.
     unnamed: Vec<usize>,
+    /// The last number in an unnamed first column, since the header.
+    counted: Option<u64>,
     /// The cells of the header, without the spaces around them.
     header_names: Vec<String>,
     is_sheet: bool,
@@ -37,9 +38,11 @@ impl DelimitedRows {
         let Input { format, columns, .. } = input;
         let sheet_format = is_sheet.then(|| format.of_sheet());
         let mut layout = recognise(&mut lines, sheet_format.as_ref().unwrap_or(format), columns)?;
-        // A header with one name shows no separator.
-        if layout.names.len() == 1 && format.delimiter.is_none() && input.document.is_named_tsv() {
-            layout.dialect.delimiter = b'\t';
+        if layout.names.len() == 1
+            && !is_sheet
+            && let Some(delimiter) = input.document.adapted(format).delimiter
+        {
+            layout.dialect.delimiter = delimiter;
         }
         let matched =
             columns.match_names(layout.names.iter().map(String::as_str)).map_err(|reason| {
@@ -60,6 +63,7 @@ impl DelimitedRows {
             columns: columns.clone(),
             matched: Arc::new(matched),
             unnamed: (0..layout.names.len()).filter(is_unnamed).collect(),
+            counted: None,
             is_sheet,
             is_for_new_table: format.value_format.is_for_new_table,
             completes_rows: format.completes_rows,
@@ -172,6 +176,7 @@ impl DelimitedRows {
             }
             self.has_hashes |= !has_other_cells && has_hash_in_cell(&record.raw);
             if self.repeats_header(&record, remarks)? {
+                self.counted = None;
                 continue;
             }
             self.remark_on_quotes(&record, remarks);
@@ -179,6 +184,8 @@ impl DelimitedRows {
                 Some(swallowed(&record))
             } else if has_other_cells {
                 Some(count(&record, width))
+            } else if self.unnamed.is_empty() {
+                None
             } else {
                 self.unnamed_value(&record)
             };
@@ -217,11 +224,11 @@ impl DelimitedRows {
         self.breaks += record.breaks();
         if let Some(rest) = record.raw.strip_prefix(NULL_ROW) {
             record.raw = rest.to_owned();
-            record.cells.spans[0].0 = 0..0;
+            record.cells.spans[0] = (0..0, Kind::Null);
         }
         for (range, kind) in &mut record.cells.spans {
             *kind = match (*kind, &record.cells.text[range.clone()]) {
-                (Kind::Bare, "") => Kind::Bare,
+                (kind @ (Kind::Bare | Kind::Null), "") => kind,
                 (Kind::Bare, _) => Kind::Word,
                 (_, text) if text.is_empty() || loses_look_as_number(text) => Kind::Text,
                 (_, text) if self.is_for_new_table && is_number_or_truth(text) => Kind::Text,
@@ -234,12 +241,24 @@ impl DelimitedRows {
         }
     }
 
-    /// Refuses a value in a column without a name. A first column with whole numbers is no data:
-    /// pandas and R number the rows there.
-    fn unnamed_value(&self, record: &Record) -> Option<String> {
+    /// Refuses a value in a column without a name, unless it is the first and only counts the rows, as
+    /// in the files of pandas and R.
+    fn unnamed_value(&mut self, record: &Record) -> Option<String> {
+        let first = record.cells.iter().next().map_or("", |cell| cell.text);
+        let number = first.parse::<u64>().ok().filter(|number| number.to_string() == first);
+        let is_counted = match (self.counted, number) {
+            (None, Some(0 | 1)) => true,
+            (Some(last), Some(number)) => last.checked_add(1) == Some(number),
+            _ => false,
+        };
+        self.counted = number.or(self.counted);
         let has_value = |index: &&usize| {
-            let cell = record.cells.iter().nth(**index).filter(|cell| !cell.is_blank());
-            cell.is_some_and(|cell| **index > 0 || !is_digits(cell.text))
+            record
+                .cells
+                .iter()
+                .nth(**index)
+                .is_some_and(|cell| !cell.is_blank() && cell.kind != Kind::Null)
+                && (**index > 0 || !is_counted)
         };
         let number = self.unnamed.iter().find(has_value)? + 1;
         Some(format!(

@@ -40,7 +40,8 @@ pub struct Document {
 enum Form {
     Text {
         is_named_json: bool,
-        is_named_tsv: bool,
+        /// Whether it is named `.tsv`, and its first line has no other separator.
+        has_tabs: bool,
     },
     /// The source is the sheet as CSV.
     Sheet {
@@ -102,8 +103,10 @@ impl Document {
             return Err("is an ORC file\nHint: export it as Parquet or CSV".into());
         }
         let name = path.to_string_lossy().to_lowercase();
-        let is_named_tsv = name.trim_end_matches(".gz").ends_with(".tsv");
-        let text = Form::Text { is_named_json: is_named_json(path), is_named_tsv };
+        let mut first_line = head.iter().take_while(|byte| **byte != b'\n');
+        let has_tabs = name.trim_end_matches(".gz").ends_with(".tsv")
+            && !first_line.any(|byte| b",;|".contains(byte));
+        let text = Form::Text { is_named_json: is_named_json(path), has_tabs };
         examine(Document { source, form: if has_magic(b"PAR1") { Form::Parquet } else { text } })
     }
 
@@ -112,8 +115,10 @@ impl Document {
         if let Form::Sheet { width, .. } = self.form { width } else { 0 }
     }
 
-    pub fn is_named_tsv(&self) -> bool {
-        matches!(self.form, Form::Text { is_named_tsv: true, .. })
+    /// Adds the separator that the file's name implies, because a single column shows none.
+    pub fn adapted(&self, format: &Format) -> Format {
+        let tab = matches!(self.form, Form::Text { has_tabs: true, .. }).then_some(b'\t');
+        Format { delimiter: format.delimiter.or(tab), ..format.clone() }
     }
 
     /// Checks that no later sheet has rows for the same table, because they would be left out.

@@ -65,7 +65,7 @@ impl ObjectRows {
         if let Some((_, matched)) = self.previous.as_ref().filter(|(known, _)| *known == names) {
             return Ok(Some(RawRow { line, raw, cells, matched: matched.clone() }));
         }
-        let matched = match self.columns.match_names(names.iter().map(String::as_str)) {
+        let matched = match self.match_names(&names) {
             Ok(matched) => Arc::new(matched),
             Err(reason) => {
                 return Err(ReadError::Row(RejectedRow { line, raw, column: None, reason }));
@@ -76,5 +76,14 @@ impl ObjectRows {
         }
         self.previous = Some((names, matched.clone()));
         Ok(Some(RawRow { line, raw, cells, matched }))
+    }
+
+    fn match_names(&self, names: &[String]) -> Result<Matched, String> {
+        if names.iter().any(|name| name.trim().is_empty() && !self.columns.has(name))
+            && !self.columns.skips_unknown()
+        {
+            return Err("a member has no name\nHint: skip it with --map '*='".into());
+        }
+        self.columns.match_names(names.iter().map(String::as_str))
     }
 }

@@ -133,6 +133,26 @@ impl Remarks {
 }
 
 impl Input {
+    /// Checks that no later sheet of a workbook has rows for the same table. `format` is the user's.
+    ///
+    /// # Errors
+    /// A sheet has only columns of the table, or has all that this one has.
+    pub fn check_no_other_sheet(&self, format: &Format) -> Result<(), String> {
+        let columns_of = |input: &Input| Some(input.rows().ok()?.next_valid().ok()??.matched);
+        let fits = |document: Document| {
+            let mut other =
+                Input { document, format: format.clone(), columns: self.columns.clone() };
+            if columns_of(&other).is_some() {
+                return true;
+            }
+            Arc::make_mut(&mut other.columns).map.push(("*".into(), String::new()));
+            columns_of(&other).zip(columns_of(self)).is_some_and(|(wider, first)| {
+                first.written.iter().all(|column| wider.written.contains(column))
+            })
+        };
+        self.document.check_no_other_sheet(format, fits)
+    }
+
     /// Reads the document from its beginning.
     ///
     /// # Errors

@@ -45,9 +45,17 @@ impl CopyFile {
         }
     }
 
-    /// Appends a row whose values are texts already.
+    /// Appends a row whose values are texts already. If it looks like the header, its first cell gets
+    /// quotes, so that an import does not skip it.
     pub fn write_row(&self, to: &mut Vec<u8>, columns: &[Field], texts: Vec<Option<String>>) {
-        let forced = columns.iter().map(|column| is_named(&self.0.force_quote, &column.name));
+        let is_name = |text: &Option<String>| {
+            let text = text.as_deref().unwrap_or_default().trim();
+            columns.iter().any(|column| column.name.eq_ignore_ascii_case(text))
+        };
+        let is_like_header = self.0.has_header && texts.len() > 1 && texts.iter().all(is_name);
+        let forced = columns.iter().enumerate().map(|(index, column)| {
+            is_like_header && index == 0 || is_named(&self.0.force_quote, &column.name)
+        });
         encode::line(to, texts.into_iter().zip(forced), &self.0);
     }
 
