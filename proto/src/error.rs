@@ -1,6 +1,6 @@
 //! Errors, classified by how the caller should handle them (X11).
 
-use crate::ids::{Ballot, NodeId};
+use crate::ids::{Ballot, NodeId, TxnId};
 use crate::layout::Fragment;
 use crate::universe::Descriptor;
 use serde::{Deserialize, Serialize};
@@ -90,6 +90,30 @@ pub enum Error {
     /// A disk lacks the room, and nothing was done (level 9).
     #[error("{0}")]
     DiskFull(String),
+    /// Another transaction is in the way. Only a client concludes that, so this is never sent.
+    #[error(transparent)]
+    #[serde(skip)]
+    Conflict(#[from] Conflict),
+}
+
+/// How another transaction has made a request fail.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum Conflict {
+    /// A row has changed since the statement's snapshot. The statement can run again (G22).
+    #[error("transaction aborted: another transaction has changed a row since the snapshot")]
+    Outdated,
+    /// A lock was not free in time. The transaction keeps its other locks.
+    #[error("could not obtain lock: another transaction holds it")]
+    Busy,
+    /// The wait was a part of a deadlock (G49).
+    #[error("deadlock detected")]
+    Deadlock {
+        /// Whether the transaction has lost its locks. Otherwise only the statement has failed.
+        aborts: bool,
+    },
+    /// A request for a table lock must let these waiters pass, and can then be repeated.
+    #[error("other transactions must pass")]
+    InTheWay(Vec<TxnId>),
 }
 
 impl Error {
@@ -100,6 +124,10 @@ impl Error {
 
     /// Whether running the whole transaction again may succeed.
     pub fn is_aborted(&self) -> bool {
-        matches!(self, Error::Aborted { .. })
+        matches!(
+            self,
+            Error::Aborted { .. }
+                | Error::Conflict(Conflict::Outdated | Conflict::Deadlock { aborts: true })
+        )
     }
 }

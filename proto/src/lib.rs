@@ -72,7 +72,7 @@ pub mod vectors;
 mod wire;
 
 pub use command::Command;
-pub use error::Error;
+pub use error::{Conflict, Error};
 pub use ids::{Ballot, GroupId, NodeId, Seat, Slot, TxnId};
 pub use keys::{Key, KeyRange, Span, Value, Version};
 pub use layout::{Fragment, Layout};

@@ -69,6 +69,7 @@ pub use execute::databases::protection::REGISTRY;
 pub use execute::databases::protection::RESOURCES;
 pub use execute::databases::run_batch_once;
 pub use execute::ddl::Ddl;
+pub use execute::isolation::{IsolationRequest, Level, ReadLocks};
 pub use execute::operator::RunningQuery;
 pub use execute::operator::ServerService;
 pub use execute::prepared::example_value;

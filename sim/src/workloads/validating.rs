@@ -13,6 +13,7 @@ use proto::request::LockMode;
 use proto::{Error, Key, KeyRange};
 use rand::RngExt;
 use std::collections::BTreeMap;
+use txn::client::Isolation;
 use txn::client::ReadWrite;
 
 /// Rows in key order. Every second one is missing at first.
@@ -27,10 +28,9 @@ impl Validating {
 
     async fn transact(&self, worker: &mut Worker) -> Result<(), Error> {
         let began_ns = worker.now_ns();
-        let txn = worker.client.begin()?;
-        if worker.rng.random_bool(0.7) {
-            txn.be_optimistic();
-        }
+        let is_optimistic = worker.rng.random_bool(0.7);
+        let isolation = if is_optimistic { Isolation::Optimistic } else { Isolation::Serializable };
+        let txn = worker.client.begin_as(isolation.into())?;
         let mut op = worker.operation(txn.id(), Kind::ReadWrite, began_ns);
         let first = worker.rng.random_range(0..self.rows.len() - 3);
         let (rows, end) = (&self.rows[first..first + 3], &self.rows[first + 3]);

@@ -15,6 +15,7 @@ use proto::{Error, Key};
 use rand::RngExt;
 use std::pin::pin;
 use std::time::Duration;
+use txn::client::Isolation;
 use txn::client::{ReadWrite, TimestampBound};
 
 /// The interval at which an idle transaction is kept alive.
@@ -34,10 +35,9 @@ impl Yielding {
     async fn increment(&self, worker: &mut Worker) -> Result<(ReadWrite, Operation), Error> {
         let rows = worker.some_of(&self.rows, 2);
         let began_ns = worker.now_ns();
-        let txn = worker.client.begin()?.viewing();
-        if worker.rng.random_bool(0.4) {
-            txn.isolate();
-        }
+        let has_snapshot = worker.rng.random_bool(0.4);
+        let isolation = if has_snapshot { Isolation::SNAPSHOT } else { Isolation::Serializable };
+        let txn = worker.client.begin_as(isolation.into())?.viewing();
         let mut op = worker.operation(txn.id(), Kind::ReadWrite, began_ns);
         let mode = *worker.one_of(&[LockMode::Shared, LockMode::Exclusive]);
         for (row, value) in rows.iter().zip(txn.get_many(&rows, mode).await?) {

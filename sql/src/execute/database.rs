@@ -377,7 +377,6 @@ impl Database {
             written,
             ledger: Arc::default(),
             aborted: Arc::default(),
-            verifies_changes: false,
             presence: None,
             request_tag: None,
         }

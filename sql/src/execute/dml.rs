@@ -105,7 +105,7 @@ impl<'c> Change<'c> {
             parsed,
             params,
             before,
-            verifies_reads: transaction.verifies_changes,
+            verifies_reads: transaction.txn.isolation().verifies_reads_of_changes(),
             steps: &[],
             profile: OnceLock::new(),
             held,

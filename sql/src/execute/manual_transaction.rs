@@ -15,6 +15,7 @@ use tables::catalog::{Access, Catalog, Table};
 use tables::read::{Reader, Span, TableRows};
 use tables::write::Writer;
 use tables::{Code, Error, ErrorKind};
+use txn::client::Begin;
 
 /// How often an open transaction checks whether the schema has changed.
 const SCHEMA_CHECK_EVERY: Duration = Duration::from_millis(100);
@@ -32,19 +33,23 @@ impl Database {
     /// # Errors
     /// The schema cannot be read.
     pub fn begin_transaction(&self, age: Option<Age>) -> BoxFuture<'_, Result<Transaction>> {
-        Box::pin(async move {
-            let pin = self.enter().await?;
-            let txn = match age {
-                Some(age) => self.client.begin_again(age),
-                None => self.client.begin()?,
-            };
-            Ok(self.wrap(txn, pin))
-        })
+        self.begin_as(Begin { age, ..Begin::default() })
     }
 
     /// Whether the database was dropped, as far as this process knows.
     pub fn is_dropped(&self) -> bool {
         self.schema.last().is_dropped
+    }
+}
+
+#[doc(hidden)]
+impl Database {
+    /// Like [`begin_transaction`](Self::begin_transaction), with any isolation and way of waiting.
+    pub fn begin_as(&self, begin: Begin) -> BoxFuture<'_, Result<Transaction>> {
+        Box::pin(async move {
+            let pin = self.enter().await?;
+            Ok(self.wrap(self.client.begin_as(begin)?, pin))
+        })
     }
 }
 
@@ -102,7 +107,7 @@ impl Transaction {
             let committed = self.txn.commit().await;
             self.written.clear();
             commit.end(committed.as_ref().is_err_and(|error| error.is_aborted()));
-            committed.map_err(|error| super::transaction::explained(&self.txn, error.into()))
+            Ok(committed?)
         })
     }
 

@@ -12,6 +12,7 @@ pub mod database;
 pub mod databases;
 pub(crate) mod ddl;
 pub(crate) mod dml;
+pub(crate) mod isolation;
 mod locate;
 pub(crate) mod manual_transaction;
 pub(crate) mod operator;

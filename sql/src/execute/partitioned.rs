@@ -126,8 +126,7 @@ impl Database {
                         hint,
                     ));
                 }
-                let run = self.run(|txn| async move {
-                    parsed.connection().inspect(|connection| connection.equip(&txn.txn));
+                let run = self.run_as(begin_for(parsed), None, |txn| async move {
                     if is_excluded {
                         txn.exclude_from_change_streams();
                     }
@@ -198,11 +197,10 @@ impl Partitioned<'_> {
     async fn change(&self, range: KeyRange, may_divide: bool) -> Result<Outcome> {
         let parsed = &self.within(&range);
         let params = self.params;
-        let run = self.database.run(|txn| async move {
+        let run = self.database.run_as(begin_for(parsed), None, |txn| async move {
             if self.is_excluded {
                 txn.exclude_from_change_streams();
             }
-            parsed.connection().inspect(|connection| connection.equip(&txn.txn));
             txn.inner().keep_whole();
             let before = txn.inner().savepoint();
             let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
@@ -263,4 +261,9 @@ impl Partitioned<'_> {
 /// Whether an expression has a subquery that reads a table.
 fn reads_tables(expr: &Expr) -> bool {
     walk::relations(expr, |_| ControlFlow::Break(())).is_break()
+}
+
+/// The transactions of a partitioned change are serializable, and wait as its connection does.
+fn begin_for(parsed: &Parsed) -> txn::client::Begin {
+    parsed.connection().map(|connection| connection.begin(Default::default())).unwrap_or_default()
 }

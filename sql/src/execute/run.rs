@@ -12,6 +12,7 @@
 //! large, the next one logs a warning with the target `retry`.
 
 use super::database::Database;
+use super::isolation::{IsolationRequest, Level};
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::system::attempts::Commit;
 use parking_lot::Mutex;
@@ -23,7 +24,9 @@ use tables::{Error, ErrorKind, Result, timestamp_text};
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span, warn};
 use truetime::Timestamp;
-use txn::client::{Client, LONG_BYTES, ReadWrite, Retryable, TimestampBound, TransactionOptions};
+use txn::client::{
+    Begin, Client, LONG_BYTES, ReadWrite, Retryable, TimestampBound, TransactionOptions,
+};
 
 /// The target of the spans, which the filters of programs name.
 const TARGET: &str = "sql::execute::run";
@@ -47,7 +50,7 @@ impl Database {
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        self.transaction().run(work).await
+        self.run_as(Begin::default(), None, work).await
     }
 
     /// Like [`run`](Self::run), but with an overall deadline or other limits. If the closure is
@@ -92,7 +95,7 @@ impl Database {
             options,
             tag: None,
             commit_delay: Duration::ZERO,
-            is_repeatable_read: false,
+            level: Level::Serializable,
         }
     }
 }
@@ -105,7 +108,7 @@ pub struct TransactionBuilder<'d> {
     options: TransactionOptions,
     tag: Option<Arc<str>>,
     commit_delay: Duration,
-    is_repeatable_read: bool,
+    level: Level,
 }
 
 impl TransactionBuilder<'_> {
@@ -146,7 +149,7 @@ impl TransactionBuilder<'_> {
     /// `snapshot_isolation`, queries then read one snapshot and take no locks. The transaction runs
     /// again if a row that it writes has changed since. Without the option, it stays serializable.
     pub fn repeatable_read(mut self) -> Self {
-        self.is_repeatable_read = true;
+        self.level = Level::RepeatableRead;
         self
     }
 
@@ -198,26 +201,40 @@ impl TransactionBuilder<'_> {
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        let TransactionBuilder { database, options, tag, commit_delay, is_repeatable_read } = self;
+        let TransactionBuilder { database, options, tag, commit_delay, level } = self;
         if commit_delay > COMMIT_DELAY_MAX {
             let message =
                 format!("max_commit_delay is {commit_delay:?}; the limit is {COMMIT_DELAY_MAX:?}");
             return Err(Error::new(ErrorKind::Limit, message).into());
         }
+        let isolation = database.granted(IsolationRequest::Session(level)).await?;
+        database.run_as(Begin { isolation, ..options.into() }, tag.as_deref(), work).await
+    }
+}
+
+impl Database {
+    /// Runs attempts of a transaction until one commits.
+    pub(crate) async fn run_as<T, E, F, Fut>(
+        &self,
+        begin: Begin,
+        tag: Option<&str>,
+        work: F,
+    ) -> Result<(T, Receipt), E>
+    where
+        E: Retryable + From<Error>,
+        F: FnMut(Transaction) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
         let work = Mutex::new(work);
-        let attempts = Attempts::new(tag.as_deref());
+        let attempts = Attempts::new(tag);
         let attempt = |txn: ReadWrite| {
             let work = &work;
             let attempts = &attempts;
-            let tag = tag.as_deref();
-            let span = attempts.begin(&txn, &database.client);
+            let span = attempts.begin(&txn, &self.client);
             let attempt = async move {
                 // Each attempt uses the current schema.
-                let pin = database.enter().await?;
-                let transaction = database.wrap(txn, pin);
-                if is_repeatable_read {
-                    transaction.ask_for_repeatable_read();
-                }
+                let pin = self.enter().await?;
+                let transaction = self.wrap(txn, pin);
                 if let Some(tag) = tag {
                     transaction.set_tag(tag);
                 }
@@ -238,7 +255,7 @@ impl TransactionBuilder<'_> {
             };
             attempt.instrument(span)
         };
-        let run = database.client.run_with(options, attempt);
+        let run = self.client.run_as(begin, attempt);
         let done: Result<(T, Receipt), E> = run.instrument(attempts.span.clone()).await;
         match &done {
             Ok((_, receipt)) => attempts.end(Outcome::Committed(receipt.timestamp)),

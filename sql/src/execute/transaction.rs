@@ -32,10 +32,9 @@ use proto::request::LockMode;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
-use tables::catalog::{Access, Catalog, Statements, Switch, Table};
+use tables::catalog::{Access, Catalog, Statements, Table};
 use tables::formula::Moment;
 use tables::lease::{SchemaPin, SnapshotSchema};
-use tables::postgres::SqlState;
 use tables::read::{Reader, TableRows};
 use tables::write::Deferred;
 use tables::write::Due;
@@ -43,7 +42,7 @@ use tables::write::{EncodedRow, Mutation, NewRows, RowEncoder, Unchecked};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
-use txn::client::{Conflict, Retryable};
+use txn::client::Retryable;
 use txn::client::{ReadWrite, Savepoint, Snapshot};
 
 /// A read-write transaction, from [`Database::run`](super::Database::run) or
@@ -68,8 +67,6 @@ pub struct Transaction {
     pub(super) temporary: Option<Arc<super::temporary::Temporary>>,
     /// The foreign keys that it has broken for now. GoogleSQL defers none.
     pub(super) deferred: Option<Arc<Deferred>>,
-    /// See [`verify_reads_of_changes`](Self::verify_reads_of_changes).
-    pub(super) verifies_changes: bool,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
     /// See [`attend`](Self::attend).
@@ -198,13 +195,13 @@ impl Transaction {
                     Err(error) => Err(error),
                 };
                 let applied = match applied {
-                    Ok(()) if self.txn.is_eager() => {
+                    Ok(()) if self.txn.isolation().locks_writes_at_once() => {
                         Box::pin(self.txn.verify_writes()).await.map_err(Error::from)
                     }
                     other => other,
                 };
                 // The rows may have waited for the locks of a migration (G31).
-                if self.txn.is_read_committed()
+                if self.txn.isolation().is_read_committed()
                     && matches!(writes, Writes::Rows { .. } | Writes::Encoded(..))
                     && self.pin().check().await.is_err()
                 {
@@ -290,13 +287,6 @@ impl Transaction {
         })
     }
 
-    /// The same for a connection to the PostgreSQL port, whose statements lock their writes (G49).
-    pub(super) fn ask_for_eager_snapshot(&self) {
-        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
-            self.txn.isolate_eagerly();
-        }
-    }
-
     /// See [`SchemaPin::newer`].
     pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         if self.draft.as_ref().is_some_and(|draft| !draft.migration.has_turn())
@@ -306,7 +296,7 @@ impl Transaction {
             let newest = self.enter().await?.catalog();
             return if newest.since > catalog.since { Ok(newest.clone()) } else { Err(error) };
         }
-        if !self.txn.is_read_committed() || error.is_aborted() {
+        if !self.txn.isolation().is_read_committed() || error.is_aborted() {
             return self.as_old_as_rows(self.pin().newer(catalog, error).await?);
         }
         match self.pin().newer(catalog, error).await {
@@ -368,10 +358,10 @@ impl Transaction {
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        if self.txn.is_read_committed() {
+        if self.txn.isolation().is_read_committed() {
             return Box::pin(self.run_committed(parsed, params)).await;
         }
-        if self.txn.is_eager() {
+        if self.txn.isolation().keeps_first_catalog() {
             return Box::pin(self.run_repeatable(parsed, params)).await;
         }
         self.enter().await?;
@@ -502,20 +492,6 @@ impl Transaction {
         })
     }
 
-    /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it
-    /// before the first statement.
-    pub fn ask_for_repeatable_read(&self) {
-        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
-            self.txn.isolate();
-        }
-    }
-
-    /// Makes changes lock all that they read, and abort if it is newer than the snapshot, as in
-    /// Cloud Spanner. Call it after [`ask_for_repeatable_read`](Self::ask_for_repeatable_read).
-    pub fn verify_reads_of_changes(&mut self) {
-        self.verifies_changes = self.pins.begun.catalog().has(Switch::SnapshotIsolation);
-    }
-
     /// Returns the error to report for a failed statement or mutation. That is `Aborted` if the
     /// transaction has lost a lock, because `error` may come from a state that never existed (X30).
     pub async fn reported(&self, error: Error) -> Error {
@@ -528,7 +504,6 @@ type StepRows<'s> = (&'s str, Vec<Row>);
 
 /// See [`Transaction::reported`]. Stores the reason for an abort in `aborted`.
 async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
-    let error = explained(&txn, error);
     let error = match error.kind() {
         ErrorKind::Aborted | ErrorKind::DeadlineExceeded | ErrorKind::Unavailable => error,
         _ => txn.confirm_reads().await.map_or_else(Error::from, |()| error),
@@ -537,23 +512,6 @@ async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
         *aborted.lock() = Some(error.message().to_owned());
     }
     error
-}
-
-/// Gives the error of a wait for a lock its cause.
-pub(super) fn explained(txn: &ReadWrite, error: Error) -> Error {
-    if txn.has_met(Conflict::Deadlock) {
-        deadlock(error.is_aborted())
-    } else if txn.has_met(Conflict::Busy) {
-        SqlState::LockNotAvailable.error("could not obtain lock: another transaction holds it")
-    } else {
-        error
-    }
-}
-
-/// The error of a deadlock's victim. It ends the transaction, or only the statement (G49).
-pub(crate) fn deadlock(aborts: bool) -> Error {
-    let kind = if aborts { SqlState::DeadlockDetected } else { SqlState::LockNotAvailable };
-    kind.error("deadlock detected").with_state(SqlState::DeadlockDetected)
 }
 
 /// Changes that need no statement.

@@ -8,9 +8,9 @@
 //!     └───────────────────────── COMMIT, ROLLBACK ────────────────────┘
 //! ```
 
-use super::settings::Level;
 use super::state::Settings;
 use super::{Client, Connection, Reply, Report, Status};
+use crate::execute::isolation::{IsolationRequest, Level, level_of};
 use crate::execute::session::postgres::in_block;
 use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
 use crate::query::parsed::Parsed;
@@ -136,10 +136,8 @@ impl Connection {
         let known = self.state.modes();
         let is_read_only = wanted.kind.map_or(known.0, |kind| kind == TransactionKind::ReadOnly);
         let has_snapshots = self.session.database().schema.last().has(Switch::SnapshotIsolation);
-        let level = match self.state.granted(Level::of(wanted).unwrap_or(known.1)) {
-            Level::RepeatableRead if !has_snapshots => Level::Serializable,
-            level => level,
-        };
+        let level = self.state.granted(wanted.level.unwrap_or(known.1));
+        let level = level_of(IsolationRequest::Port(level).granted(has_snapshots));
         if !self.block.has_read {
             let is_read_committed = level == Level::ReadCommitted;
             // A read-only transaction of the session has one snapshot for all its statements.
@@ -151,11 +149,7 @@ impl Connection {
             } else {
                 TransactionKind::ReadWrite
             });
-            let modes = Characteristics {
-                kind,
-                is_repeatable_read: Some(level == Level::RepeatableRead),
-                is_read_committed,
-            };
+            let modes = Characteristics { kind, level: Some(level) };
             self.session.session_command(&SessionCommand::SetTransaction(modes)).await?;
         } else if level != known.1 || known.0 && !is_read_only {
             return Err(SqlState::ActiveSqlTransaction

@@ -1,8 +1,8 @@
 //! Executes statements, and sends their rows.
 
 use super::report::CACHED_PLAN;
+use super::settings::ISOLATION;
 use super::settings::on_or_off;
-use super::settings::{ISOLATION, Level};
 use super::state::Named;
 use super::statements::{Portal, Statement, no_portal};
 use super::{Client, Column, Connection, Formats, Reply, Report, Status};
@@ -464,7 +464,7 @@ impl Connection {
                 drop(self.state.set(name, value.as_deref(), *is_local)?)
             }
             Command::SetDefaults(modes) => {
-                let level = Level::of(*modes).map(|level| (ISOLATION, level.name()));
+                let level = modes.level.map(|level| (ISOLATION, level.name()));
                 let kind = modes.kind.map(|kind| {
                     ("default_transaction_read_only", on_or_off(kind == TransactionKind::ReadOnly))
                 });

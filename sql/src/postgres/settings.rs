@@ -1,6 +1,6 @@
 //! The settings of a connection. A setting that would change results is obeyed or refused.
 
-use crate::parser::Characteristics;
+use crate::execute::isolation::Level;
 use crate::parser::session::staleness;
 use crate::query::postgres::Scope;
 use language::postgres::Options;
@@ -139,33 +139,6 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
 pub(super) const NO_ROLE: &str = "none";
 
 pub(super) const ISOLATION: &str = "default_transaction_isolation";
-
-/// An isolation level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Level {
-    ReadCommitted,
-    RepeatableRead,
-    Serializable,
-}
-
-impl Level {
-    /// The level that a statement names.
-    pub fn of(modes: Characteristics) -> Option<Level> {
-        Some(match (modes.is_repeatable_read?, modes.is_read_committed) {
-            (true, _) => Level::RepeatableRead,
-            (_, true) => Level::ReadCommitted,
-            _ => Level::Serializable,
-        })
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Level::ReadCommitted => "read committed",
-            Level::RepeatableRead => "repeatable read",
-            Level::Serializable => "serializable",
-        }
-    }
-}
 
 /// The milliseconds of each unit of time.
 const UNITS: [(&str, u64); 5] =

@@ -1,17 +1,18 @@
 //! What a connection shares with the functions of its statements, and with other tasks.
 
 use super::Start;
-use super::settings::{ISOLATION, Level};
+use super::settings::ISOLATION;
 use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
+use crate::execute::isolation::Level;
 use crate::execute::session::timeout::Timer;
-use crate::execute::transaction::deadlock;
 use crate::sessions::deadlocks::Judge;
 use crate::sessions::{Awaited, Interface, Presence};
 use futures::FutureExt;
 use futures::future::select;
 use parking_lot::Mutex;
-use proto::TxnId;
+use proto::operation::Manner;
+use proto::{Conflict, TxnId};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
@@ -21,7 +22,7 @@ use std::time::Duration;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use txn::client::{Arbiter, ReadWrite, Verdict};
+use txn::client::{Arbiter, Begin, Isolation, ReadWrite, Verdict, Waiting};
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
@@ -306,20 +307,25 @@ impl State {
         self.modes().1 == Level::ReadCommitted
     }
 
-    /// Gives a transaction the connection's rules for waits, and the bound of its advisory locks.
-    pub(crate) fn equip(&self, txn: &ReadWrite) {
-        self.watch(txn);
-        txn.set_lease(self.advisory.clone());
+    /// How a transaction of the connection begins. It commits only while it has its advisory locks.
+    pub(crate) fn begin(&self, isolation: Isolation) -> Begin {
+        let lease = Some(self.advisory.clone() as _);
+        Begin { isolation, waiting: self.waiting(), lease, ..Begin::default() }
     }
 
-    /// Lets the waits of an attempt end by `lock_timeout`, or as the victim of a deadlock (G49).
-    pub(crate) fn watch(&self, txn: &ReadWrite) {
+    /// A wait ends by `lock_timeout`, or because it is the victim of a deadlock (G49).
+    pub(crate) fn waiting(&self) -> Waiting {
         let values = self.values();
         *self.judge.period.lock() = values.deadlock_timeout;
-        self.presence.note_judged(txn.id());
+        let arbiter = Some(self.judge.clone() as _);
+        Waiting { manner: Manner::Sparing, limit: values.lock_timeout, arbiter }
+    }
+
+    /// Gives an open transaction the time-outs that are set now.
+    pub(crate) fn limit_waits(&self, txn: &ReadWrite) {
+        let values = self.values();
+        *self.judge.period.lock() = values.deadlock_timeout;
         txn.limit_waits(values.lock_timeout);
-        txn.set_arbiter(self.judge.clone());
-        txn.be_sparing();
     }
 
     /// The attempts that one waits for.
@@ -358,7 +364,8 @@ impl State {
             loop {
                 client.pause(values.deadlock_timeout).await;
                 if self.judge.judge(true).await == Verdict::Fail {
-                    return deadlock(self.modes().1 == Level::Serializable && self.is_read_write());
+                    let aborts = self.modes().1 == Level::Serializable && self.is_read_write();
+                    return Error::from(Conflict::Deadlock { aborts });
                 }
             }
         };

@@ -126,7 +126,7 @@ impl Transactional {
     /// their writes may have a weaker lock than the query asks for (G25).
     async fn strengthen(&self, keys: &[Key], need: Need) -> Result<()> {
         let Reader::ReadWrite(txn, _) = &self.reader else { return Ok(()) };
-        let own = keys.iter().filter(|key| txn.is_of_port() && txn.written(key).is_some());
+        let own = keys.iter().filter(|key| txn.has_arbiter() && txn.written(key).is_some());
         let own = Vec::from_iter(own.cloned());
         if !own.is_empty() {
             txn.claiming(need).as_of(0).get_many(&own, need.claim.mode()).await?;

@@ -77,7 +77,7 @@ impl StatementContext<'_> {
     /// Whether scans take locks that the statement has not asked for.
     pub(super) fn locks_all_reads(&self) -> bool {
         self.verifies_reads
-            || matches!(&self.reader, Reader::ReadWrite(txn, _) if !txn.has_snapshots())
+            || matches!(&self.reader, Reader::ReadWrite(txn, _) if !txn.isolation().reads_snapshots())
     }
 }
 

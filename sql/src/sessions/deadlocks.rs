@@ -39,6 +39,10 @@ pub(crate) struct Judge {
 }
 
 impl Arbiter for Judge {
+    fn admit(&self, attempt: proto::TxnId) {
+        self.presence.note_judged(attempt);
+    }
+
     fn period(&self) -> Duration {
         *self.period.lock()
     }

@@ -3,14 +3,15 @@
 use crate::error::SqlState;
 use crate::error::{Error, ErrorKind};
 use crate::value::timestamp_text;
+use proto::Conflict;
 
 impl From<proto::Error> for Error {
     fn from(error: proto::Error) -> Error {
         use proto::Error as E;
         let message = error.to_string();
         match error {
-            E::Aborted { .. } => Error::new(ErrorKind::Aborted, message)
-                .with_hint("nothing was written; run the whole transaction again"),
+            E::Aborted { .. } => aborted(message),
+            E::Conflict(conflict) => conflict.into(),
             E::OutcomeUnknown { .. } => Error::new(ErrorKind::OutcomeUnknown, message)
                 .with_hint("read the rows to see whether the commit happened"),
             E::SnapshotTooOld { at, horizon } => Error::new(
@@ -43,6 +44,26 @@ impl From<proto::Error> for Error {
             | E::ResourceExhausted(_) => Error::new(ErrorKind::Unavailable, message),
         }
     }
+}
+
+impl From<Conflict> for Error {
+    fn from(conflict: Conflict) -> Error {
+        let message = conflict.to_string();
+        let error = match conflict {
+            Conflict::Outdated => aborted(message),
+            Conflict::Busy | Conflict::InTheWay(_) => SqlState::LockNotAvailable.error(message),
+            Conflict::Deadlock { aborts: true } => SqlState::DeadlockDetected.error(message),
+            Conflict::Deadlock { aborts: false } => {
+                SqlState::LockNotAvailable.error(message).with_state(SqlState::DeadlockDetected)
+            }
+        };
+        error.with_conflict(conflict)
+    }
+}
+
+fn aborted(message: String) -> Error {
+    Error::new(ErrorKind::Aborted, message)
+        .with_hint("nothing was written; run the whole transaction again")
 }
 
 impl From<txn::sorter::DiskError> for Error {

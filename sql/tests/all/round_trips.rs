@@ -145,8 +145,7 @@ async fn a_batch_has_the_results_of_its_single_statements() {
 async fn snapshot_isolation_verifies_all_tables_together() {
     let (database, length) = database().await;
     run_script(&mut database.session(), "CREATE INDEX a ON teams (n); CREATE INDEX b ON teams (n DESC); CREATE INDEX c ON teams (n, id)").await;
-    let txn = database.begin_transaction(None).await.expect("begins");
-    txn.inner().isolate();
+    let txn = database.begin_as(txn::client::Isolation::SNAPSHOT.into()).await.expect("begins");
     assert_eq!(batch(&txn, &["DELETE users WHERE id = 9"], false).await, [Ok(Some(0))]);
     let update =
         Mutation::new(MutationKind::Update, "teams", &["id", "n"], vec![Value::Int64(1); 2]);

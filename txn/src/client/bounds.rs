@@ -26,7 +26,6 @@ pub(super) struct Bounds {
     /// The commit timestamp must be below this one.
     pub before: Option<Timestamp>,
     pub hook: Option<Arc<dyn SchemaHook>>,
-    lease: Option<Arc<dyn CommitLease>>,
     /// The phase after `Executing`, once the caller relies on it.
     pub first_phase: Option<Phase>,
     /// Called when the outcome of the commit is known.
@@ -62,15 +61,10 @@ impl ReadWrite {
         (bounds.hook, bounds.first_phase) = (Some(hook), Some(Phase::Locking));
     }
 
-    /// Gives the commit a further bound.
-    pub fn set_lease(&self, lease: Arc<dyn CommitLease>) {
-        self.shared.state.lock().bounds.lease = Some(lease);
-    }
-
     /// Sends the commit within its bounds, and tells their owners when it is settled.
     pub(super) async fn send_bounded(&self, yields: bool) -> Result<CommitReply, Error> {
         let when_settled = self.shared.state.lock().bounds.when_settled.take();
-        let lease = self.shared.state.lock().bounds.lease.clone();
+        let lease = &self.shared.lease;
         if let Some(bound) = lease.as_ref().and_then(|lease| lease.begin_commit()) {
             let before = &mut self.shared.state.lock().bounds.before;
             *before = Some(before.map_or(bound, |before| before.min(bound)));

@@ -3,7 +3,7 @@
 use super::commit::COMMIT_BYTES_MAX;
 use super::read_write::{ReadWrite, State};
 use crate::plants;
-use proto::claim::Columns;
+use proto::claim::{Claim, Columns};
 use proto::keys::Write;
 use proto::keys::{Span, Value};
 use proto::plant::has_fault;
@@ -41,6 +41,11 @@ pub(super) fn size(key: &Key, value: &Option<Value>) -> usize {
 }
 
 impl Buffered {
+    /// The lock that the write needs.
+    pub fn claim(&self) -> Claim {
+        self.changed.map_or(Claim::EXCLUSIVE, |(path, columns)| Claim::writer(path, columns))
+    }
+
     /// See [`State::as_of`]. `undo` begins with the write at position `first`.
     fn as_of<'s>(
         &'s self,
@@ -118,7 +123,9 @@ impl State {
         if let Some(keys) = write.unknown(key) {
             self.unknown.insert(keys);
         }
-        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(key, write));
+        if let super::views::Reads::Snapshot(reads) = &mut self.reads {
+            reads.note_write(key, write);
+        }
         write.position = self.count();
         self.held_bytes += ENTRY_BYTES + size(key, &write.value);
         self.written_bytes += size(key, &write.value);

@@ -84,7 +84,8 @@ impl ReadWrite {
             keys.into_iter().zip(rows).for_each(|(key, row)| cache.put(key, need.claim, row));
             return Ok(Vec::new());
         }
-        let reader = ReadWrite { may_wait: !self.is_eager(), ..self.claiming(need) };
+        let reader =
+            ReadWrite { may_wait: !self.isolation().locks_writes_at_once(), ..self.claiming(need) };
         let rows = reader.get_many(&keys, need.claim.mode()).await?;
         Ok(keys
             .into_iter()

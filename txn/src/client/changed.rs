@@ -1,6 +1,6 @@
 //! Finds the keys of a range that have changed since a snapshot, and keeps them from changing again.
 
-use super::isolation::View;
+use super::views::View;
 use super::{ReadWrite, Snapshot};
 use proto::claim::{Claim, Need};
 use proto::request::LockMode;

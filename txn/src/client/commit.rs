@@ -150,12 +150,14 @@ impl ReadWrite {
             Some(seen) => Box::pin(self.settle_with(seen)).await,
             None => self.settle().await,
         };
-        if let Err(error @ Error::Aborted { .. }) = &answer {
+        if let Err(error) = &answer
+            && error.is_aborted()
+        {
             self.shared.state.lock().abort = Some(error.clone());
         }
         let receipt = answer?;
         self.commit_wait(receipt.timestamp).await?;
-        if self.shared.state.lock().is_eager() {
+        if self.isolation().locks_writes_at_once() {
             // G44: a commit without writes has no commit wait. Without a bound, no snapshot begins.
             let _ = self.shared.inner.reached(self.newest_seen()).await;
         }

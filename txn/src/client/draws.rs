@@ -1,8 +1,10 @@
 //! Takes values from a counter, mostly with one request to its leader (K15).
 
 use super::read_only::unexpected;
+use super::{Begin, Waiting};
 use super::{Client, ReadWrite, Retryable};
 use proto::locking::Aim;
+use proto::operation::Manner;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, Key, codec};
 use std::time::Duration;
@@ -56,18 +58,17 @@ impl Client {
         }
     }
 
-    /// The value that the next draw would get. It waits for a lock at most as long as `patience`.
+    /// The value that the next draw would get. It waits for a lock at most as long as `limit`.
     ///
     /// # Errors
     /// Those of a locking read.
-    pub async fn next_drawn(&self, key: &Key, patience: Duration) -> Result<Option<u64>, Error> {
+    pub async fn next_drawn(&self, key: &Key, limit: Duration) -> Result<Option<u64>, Error> {
         let look = |txn: ReadWrite| async move {
-            txn.be_patient();
-            txn.limit_waits(Some(patience));
             let (next, _) = txn.ask_counter(key, 0).await?;
             Err::<(), _>(Ended::Early(Some((next, Timestamp::MIN))))
         };
-        match self.run(look).await {
+        let waiting = Waiting { manner: Manner::Patient, limit: Some(limit), arbiter: None };
+        match self.run_as(Begin { waiting, ..Begin::default() }, look).await {
             Err(Ended::Failed(error)) => Err(error),
             Err(Ended::Early(drawn)) => Ok(drawn.map(|(next, _)| next)),
             Ok(_) => Ok(None),

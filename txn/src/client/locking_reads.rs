@@ -2,10 +2,10 @@
 
 use super::Inner;
 use super::batch::{KEYS_MAX, Values, counted};
-use super::isolation::{Basis, View};
 use super::options::Limits;
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
+use super::views::{Reads, View};
 use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
@@ -15,7 +15,7 @@ use proto::locking::Aim;
 use proto::operation::{Operation, Read, Selection};
 use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
-use proto::{Error, GroupId, Key};
+use proto::{Conflict, Error, GroupId, Key};
 use std::collections::BTreeMap;
 
 /// How many requests of one read are in flight, unless it has more groups (Z6).
@@ -77,12 +77,14 @@ impl ReadWrite {
                 matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
             let is_optimistic = {
                 let mut state = self.open_state()?;
-                if may_repeat && need.is_asked_for() && self.aim.0 == Aim::Rows {
-                    keys.iter().take(1).for_each(|key| state.note_asked(key));
+                if let Some(key) = keys.first().filter(|_| may_repeat && self.notes_table(need)) {
+                    let at = state.numbers.next();
+                    state.locked_tables.note_key(key, at);
                 }
-                state.early_locks.note_keys(keys);
-                // An eager attempt leaves no claim to its commit (G25).
-                let need = Need { is_change: need.is_change && !state.is_eager(), ..need };
+                state.prefetched.note_keys(keys);
+                // Where writes are locked at once, no claim is left to the commit (G25).
+                let may_lock_later = !self.isolation().locks_writes_at_once();
+                let need = Need { is_change: need.is_change && may_lock_later, ..need };
                 let cache = may_repeat.then_some(&state.cache);
                 for (index, key) in keys.iter().enumerate() {
                     let own = state.own(key, self.visible)?;
@@ -98,7 +100,7 @@ impl ReadWrite {
                         },
                     }
                 }
-                state.optimistic.is_some() && matches!(view, View::Snapshot(_))
+                matches!(state.reads, Reads::Optimistic(_)) && matches!(view, View::Snapshot(_))
             };
             if is_optimistic {
                 let stored = Vec::from_iter(missing.iter().map(|(_, key)| (*key).clone()));
@@ -165,6 +167,20 @@ impl ReadWrite {
         Ok(values.into_iter().map(|found| found.map(|(_, value)| value)).collect())
     }
 
+    /// The rows that a read would find, if an earlier run of the statement has locked them all.
+    fn changed_rows(&self, keys: &[Key], mode: LockMode, view: &View) -> Option<Values> {
+        if !self.isolation().is_read_committed() {
+            return None;
+        }
+        let Reads::Snapshot(reads) = &self.shared.state.lock().reads else { return None };
+        reads.changed_rows(keys, self.need(mode).claim, view)
+    }
+
+    /// Whether a read asks for a lock, such as `FOR UPDATE`, that a schema change must respect (G31).
+    fn notes_table(&self, need: Need) -> bool {
+        need.is_asked_for() && self.aim.0 == Aim::Rows && self.isolation().locks_writes_at_once()
+    }
+
     async fn read_keys(
         &self,
         group: GroupId,
@@ -193,9 +209,7 @@ impl ReadWrite {
     /// Whether a second read of a key needs no request (X28).
     pub fn keeps_rows(&self) -> bool {
         let state = self.shared.state.lock();
-        (state.isolated.is_none() || state.basis() == Basis::Newest)
-            && !state.reads_optimistically()
-            && state.cache.has_room()
+        state.reads.are_of_newest_rows() && state.cache.has_room()
     }
 
     pub(super) async fn read(
@@ -216,8 +230,11 @@ impl ReadWrite {
         limits: Limits,
     ) -> Result<ReplyBody, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
-        if self.need(mode).is_asked_for() && self.aim.0 == Aim::Rows {
-            what.first_key().into_iter().for_each(|key| self.shared.state.lock().note_asked(key));
+        if self.notes_table(self.need(mode))
+            && let Some(key) = what.first_key()
+        {
+            let state = &mut *self.shared.state.lock();
+            state.locked_tables.note_key(key, state.numbers.next());
         }
         let (manner, mut what) = (self.manner(), Some(what));
         loop {
@@ -228,10 +245,16 @@ impl ReadWrite {
             let read = |holds_locks| {
                 Operation::Read(Read { txn, age, holds_locks, claim, what, manner, detail })
             };
-            match self.call_locking(group, read, limits).await {
+            let answer = self.call_locking(group, read, limits).await;
+            let is_refused = match &answer {
+                Err(Error::Conflict(Conflict::Busy)) => !self.may_wait,
+                answer => matches!(answer, Err(Error::FailedPrecondition(_))),
+            };
+            match answer {
                 // Another part of the statement has freed locks meanwhile.
-                Ok(_) | Err(Error::FailedPrecondition(_))
-                    if may_be_freed && self.open_state()?.numbers.is_freed(detail.number) => {}
+                _ if may_be_freed
+                    && (answer.is_ok() || is_refused)
+                    && self.open_state()?.numbers.is_freed(detail.number) => {}
                 Ok(ReplyBody::SafeTime(_)) => return Err(self.outdated()), // G45
                 answer => return answer,
             }
@@ -250,7 +273,9 @@ impl ReadWrite {
             state.asked.insert(group);
             let held = state.locked.get(&group).copied();
             let operation = operation(held.is_some());
-            operation.selection().into_iter().for_each(|of| state.early_locks.note_request(of));
+            if let Some(selection) = operation.selection() {
+                state.prefetched.note_request(selection);
+            }
             match operation.selection() {
                 Some(Selection::Plain(ReadSet::Keys(keys))) => {
                     keys.iter().for_each(|key| state.touch(key))
@@ -269,8 +294,12 @@ impl ReadWrite {
         let answer = if may_wait { self.await_locks(group, call).await } else { call.await };
         trip.into_iter().for_each(super::Trips::end);
         let mut state = self.shared.state.lock();
-        state.is_unanswered =
-            matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
+        state.is_unanswered = match &answer {
+            Err(Error::Conflict(_)) => self.may_wait,
+            answer => {
+                matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }))
+            }
+        };
         let answer = answer
             .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
         let reply = answer?;

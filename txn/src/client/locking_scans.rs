@@ -2,10 +2,10 @@
 
 use super::Placement;
 use super::buffer::size;
-use super::isolation::View;
 use super::ranges::{Plan, Source};
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
+use super::views::View;
 use futures::future::try_join_all;
 use proto::claim::Need;
 use proto::keys::Row;

@@ -8,7 +8,7 @@ use super::phase::{Phase, cancelled};
 use super::read_write::{ReadWrite, State};
 use super::runs::Entry;
 use futures::future::{AbortHandle, Abortable, BoxFuture, try_join_all};
-use proto::{Error, GroupId, Key, claim::Claim, operation::Intent, stamp};
+use proto::{Error, GroupId, Key, operation::Intent, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether a commit takes its locks before it sends its request.
@@ -31,10 +31,7 @@ impl LocksFirst {
 impl State {
     /// The writes that may still have to wait for a lock.
     fn unclaimed(&self) -> impl Iterator<Item = (&Key, &Buffered)> {
-        self.writes.iter().filter(|(key, write)| {
-            let claim = write.changed.map(|(path, columns)| Claim::writer(path, columns));
-            !self.cache.holds(key, &claim.unwrap_or(Claim::EXCLUSIVE))
-        })
+        self.writes.iter().filter(|(key, write)| !self.cache.holds(key, &write.claim()))
     }
 }
 
@@ -52,7 +49,7 @@ impl ReadWrite {
     /// In several groups, a conflict shows only when others have prepared. Work that is repeated
     /// after an abort takes that risk once, and saves a round trip.
     fn locks_first(&self, state: &State) -> bool {
-        if state.is_eager() {
+        if self.isolation().locks_writes_at_once() {
             return state.unclaimed().next().is_some(); // G23
         }
         let (LocksFirst { is_repeatable, has_waited, .. }, hook) =

@@ -5,7 +5,8 @@
 //! [`ClientClock`] tells the time and sleeps, and [`Placement`] maps keys to groups.
 //!
 //! - [`Client::begin`] and [`Client::run`]: read-write transactions ([`ReadWrite`], X1–X9),
-//!   optionally with a deadline ([`TransactionOptions`]).
+//!   optionally with a deadline ([`TransactionOptions`]). [`Client::begin_as`] also chooses the
+//!   [`Isolation`] and the way of [`Waiting`].
 //! - [`Client::snapshot`]: reads at one timestamp without locks ([`Snapshot`], R3–R6). A
 //!   [`TimestampBound`] says how recent it must be. With a [`SessionToken`], a read includes what a
 //!   session has seen elsewhere.
@@ -29,7 +30,6 @@ mod compare;
 mod confirm;
 mod derived;
 mod draws;
-mod early_locks;
 mod followers;
 mod isolation;
 mod keep_alive;
@@ -39,18 +39,17 @@ mod locking_scans;
 mod locks_first;
 mod mover;
 pub mod network;
-mod newest;
 mod notes;
 mod observed;
 mod optimistic;
 mod options;
 mod part;
-mod patience;
 mod phase;
 mod pins;
 mod placement;
 mod placements;
 mod portions;
+mod prefetched;
 mod private;
 mod raise;
 mod ranges;
@@ -59,29 +58,36 @@ mod read_write;
 mod releases;
 pub mod router;
 mod runs;
+mod snapshot_reads;
 mod spill;
+mod statements;
 mod table_locks;
 mod token;
 mod trips;
+mod verify;
+mod views;
+mod waits;
 
 pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
+pub use isolation::{Isolation, WhenLocked};
 pub use mover::{MoveStep, MovedRange, Watcher};
-pub use options::TransactionOptions;
+pub use options::{Begin, TransactionOptions};
 pub use pins::{ChoosePeriod, Pinned};
 pub use placement::{HashPlacement, Placement, SharedLayout};
 pub use placements::{Assignment, Placements};
 pub use raise::{RaiseSteps, raise};
 pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::ReadWrite;
+pub use releases::Mark;
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
+pub use waits::{Arbiter, Verdict, Waiting};
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
-pub use {isolation::View, private::PrivateRows, trips::Trips};
 pub use {notes::TakenNotes, observed::Observed, observed::Observer};
-pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
+pub use {private::PrivateRows, trips::Trips, views::View};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};
@@ -369,9 +375,17 @@ impl Client {
     /// # Errors
     /// The same as for [`begin`](Self::begin).
     pub fn begin_with(&self, options: TransactionOptions) -> Result<ReadWrite, Error> {
+        self.begin_as(options.into())
+    }
+
+    /// Begins a read-write transaction with any isolation and way of waiting.
+    ///
+    /// # Errors
+    /// The same as for [`begin`](Self::begin).
+    pub fn begin_as(&self, begin: Begin) -> Result<ReadWrite, Error> {
         let now = self.now()?;
-        let limits = self.inner.router.limits().with(&options, now);
-        Ok(ReadWrite::new(self.inner.clone(), None, options, limits, now.latest()))
+        let limits = self.inner.router.limits().with(&begin.options, now);
+        Ok(ReadWrite::new(self.inner.clone(), begin, limits, now.latest()))
     }
 
     /// Begins a new attempt at an aborted transaction, with a new id but the same age (X2). Keeping
@@ -379,8 +393,8 @@ impl Client {
     /// [`ReadWrite::again`] also keeps the deadline.
     pub fn begin_again(&self, age: Age) -> ReadWrite {
         let limits = self.inner.router.limits();
-        let options = TransactionOptions::default();
-        ReadWrite::new(self.inner.clone(), Some(age), options, limits, age.start)
+        let begin = Begin { age: Some(age), ..Begin::default() };
+        ReadWrite::new(self.inner.clone(), begin, limits, age.start)
     }
 
     /// Begins a read-only transaction, which reads at a single timestamp and takes no locks (R3,
@@ -423,26 +437,22 @@ impl Client {
         F: FnMut(ReadWrite) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        self.run_with(TransactionOptions::default(), work).await
+        self.run_as(Begin::default(), work).await
     }
 
-    /// Like [`run`](Self::run), but with a deadline that covers all attempts, or with other limits.
+    /// Like [`run`](Self::run), with another isolation or a deadline that covers all attempts.
     /// If the closure is still running at the deadline, its future is dropped.
     ///
     /// # Errors
     /// Returns any error from the closure or the commit, or `DeadlineExceeded` if the deadline
     /// passes during the closure or between attempts.
-    pub async fn run_with<T, E, F, Fut>(
-        &self,
-        options: TransactionOptions,
-        work: F,
-    ) -> Result<(T, Receipt), E>
+    pub async fn run_as<T, E, F, Fut>(&self, begin: Begin, work: F) -> Result<(T, Receipt), E>
     where
         E: Retryable,
         F: FnMut(ReadWrite) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        let first = self.begin_with(options)?;
+        let first = self.begin_as(begin)?;
         self.run_from(first, work).await
     }
 

@@ -16,7 +16,7 @@
 
 use super::options::Limits;
 use super::pins::Pinned;
-use super::{Client, Inner, ReadWrite, Retryable, TimestampBound, TransactionOptions};
+use super::{Client, Inner, ReadWrite, Retryable, TimestampBound};
 use crate::plants;
 use futures::future::{self, Either};
 use proto::command::{CopyPart, Handover, Progress};
@@ -257,7 +257,7 @@ impl Piece<'_> {
                 }
             }
             let work = |txn: ReadWrite| async move { self.hand_over(&txn).await };
-            match self.client.run_with(TransactionOptions::default(), work).await {
+            match self.client.run(work).await {
                 Ok(((), receipt)) => break receipt,
                 Err(StepError::Error(error)) => return Err(error),
                 Err(_) if failures == FAILURES_MAX => {

@@ -7,10 +7,9 @@
 //! The locks then hold until the commit timestamp, so the transaction is as serializable as one that
 //! took them at once. One without writes commits at its snapshot, and needs none.
 
-use super::Snapshot;
-use super::isolation::View;
 use super::phase::{Phase, ended};
-use super::read_write::{ReadWrite, State};
+use super::views::{Reads, View};
+use super::{Isolation, ReadWrite, Snapshot};
 use crate::plants;
 use proto::plant::has_fault;
 use proto::request::LockMode;
@@ -22,64 +21,87 @@ const NOTED_MAX: usize = 10_000;
 /// The ranges that are validated together.
 const RANGES_AT_ONCE: usize = 64;
 
-/// The state of an optimistic attempt.
+/// The snapshot of an optimistic attempt, and what it has read there.
 #[derive(Default)]
-pub(super) struct Optimistic {
+pub(super) struct OptimisticReads {
     /// The first read takes it.
-    pub snapshot: Option<Snapshot>,
+    snapshot: Option<Snapshot>,
     /// The part of the read set that is not yet validated.
     keys: BTreeSet<Key>,
     ranges: BTreeSet<KeyRange>,
-    /// Whether further reads take locks.
-    is_locking: bool,
+    /// Whether the validation has begun, so that further reads take locks.
+    is_validating: bool,
 }
 
-impl State {
-    /// Whether a read that begins now must be noted.
-    pub fn reads_optimistically(&self) -> bool {
-        self.optimistic.as_ref().is_some_and(|optimistic| !optimistic.is_locking)
+/// Reads to validate against their snapshot.
+struct Unvalidated {
+    snapshot: Snapshot,
+    keys: Vec<Key>,
+    ranges: Vec<KeyRange>,
+}
+
+impl OptimisticReads {
+    pub fn snapshot(&self) -> Option<&Snapshot> {
+        self.snapshot.as_ref()
+    }
+
+    pub fn is_validating(&self) -> bool {
+        self.is_validating
+    }
+
+    /// The view of the next read. The first one calls `take_snapshot`.
+    pub fn view(
+        &mut self,
+        take_snapshot: impl FnOnce() -> Result<Snapshot, Error>,
+    ) -> Result<View, Error> {
+        Ok(match &self.snapshot {
+            _ if self.is_validating => View::Newest,
+            Some(snapshot) => View::Snapshot(snapshot.clone()),
+            None => View::Snapshot(self.snapshot.insert(take_snapshot()?).clone()),
+        })
+    }
+
+    /// Adds to the read set, and returns whether that has become too large.
+    fn note(&mut self, keys: &[Key], ranges: &[KeyRange]) -> bool {
+        self.keys.extend(keys.iter().cloned());
+        self.ranges.extend(ranges.iter().cloned());
+        self.keys.len() + self.ranges.len() > NOTED_MAX
+    }
+
+    /// Returns the reads to validate. They stay noted, because the validation may be dropped.
+    fn begin_validation(&mut self) -> Option<Unvalidated> {
+        self.is_validating = true;
+        Some(Unvalidated {
+            snapshot: self.snapshot.clone()?,
+            keys: self.keys.iter().cloned().collect(),
+            ranges: self.ranges.iter().cloned().collect(),
+        })
+    }
+
+    fn note_validated(&mut self, validated: &Unvalidated) {
+        validated.keys.iter().for_each(|key| _ = self.keys.remove(key));
+        validated.ranges.iter().for_each(|range| _ = self.ranges.remove(range));
     }
 }
 
 impl ReadWrite {
-    /// Lets this attempt read without locks. Call it before the first read or write. It has no
-    /// effect under snapshot isolation.
-    pub fn be_optimistic(&self) {
-        let mut state = self.shared.state.lock();
-        if state.isolated.is_none() {
-            state.optimistic.get_or_insert_default();
-        }
-    }
-
-    pub(super) fn optimistic_view(&self, optimistic: &mut Optimistic) -> Result<View, Error> {
-        Ok(match (&self.statement, &optimistic.snapshot) {
-            (Some(validated), _) => View::Unchanged(validated.clone()),
-            _ if optimistic.is_locking => View::Newest,
-            (_, Some(snapshot)) => View::Snapshot(snapshot.clone()),
-            (_, None) => {
-                View::Snapshot(optimistic.snapshot.insert(self.strong_snapshot()?).clone())
-            }
-        })
-    }
-
+    /// Whether a read that begins now must be noted.
     pub(super) fn reads_optimistically(&self) -> bool {
-        self.shared.state.lock().reads_optimistically()
+        self.isolation() == Isolation::Optimistic && self.shared.state.lock().reads.are_noted()
     }
 
     /// Adds keys and ranges to the read set. Call it before the read returns its rows.
     pub(super) async fn note_read(&self, keys: &[Key], ranges: &[KeyRange]) -> Result<(), Error> {
-        let noted = {
+        let is_full = {
             let mut state = self.open_state()?;
             // The commit has begun, so a later read would not be validated.
             if !matches!(state.phase, Phase::Executing | Phase::Cancelled) {
                 return Err(ended());
             }
-            let Some(optimistic) = &mut state.optimistic else { return Ok(()) };
-            optimistic.keys.extend(keys.iter().cloned());
-            optimistic.ranges.extend(ranges.iter().cloned());
-            optimistic.keys.len() + optimistic.ranges.len()
+            let Reads::Optimistic(reads) = &mut state.reads else { return Ok(()) };
+            reads.note(keys, ranges)
         };
-        if noted > NOTED_MAX { Box::pin(self.validate()).await } else { Ok(()) }
+        if is_full { Box::pin(self.validate()).await } else { Ok(()) }
     }
 
     /// Validates the reads of an attempt that has more to commit than its snapshot. The commit
@@ -88,9 +110,9 @@ impl ReadWrite {
     /// # Errors
     /// `Aborted` if a row has changed since the snapshot.
     pub async fn validate_for_commit(&self) -> Result<(), Error> {
-        let needs_it = {
+        let needs_it = self.isolation() == Isolation::Optimistic && {
             let state = self.shared.state.lock();
-            state.optimistic.is_some() && (state.count() > 0 || !state.asked.is_empty())
+            state.count() > 0 || !state.asked.is_empty()
         };
         if needs_it { Box::pin(self.validate()).await } else { Ok(()) }
     }
@@ -105,28 +127,24 @@ impl ReadWrite {
 
     /// Locks the read set, and aborts if any row in it has changed since the snapshot.
     pub(super) async fn validate(&self) -> Result<(), Error> {
-        let (snapshot, keys, ranges) = {
-            let mut state = self.open_state()?;
-            let Some(optimistic) = &mut state.optimistic else { return Ok(()) };
-            optimistic.is_locking = true;
-            let Some(snapshot) = optimistic.snapshot.clone() else { return Ok(()) };
-            // The notes stay until they are validated, because the future may be dropped.
-            let keys = Vec::from_iter(optimistic.keys.iter().cloned());
-            (snapshot, keys, Vec::from_iter(optimistic.ranges.iter().cloned()))
+        let unvalidated = match &mut self.open_state()?.reads {
+            Reads::Optimistic(reads) => reads.begin_validation(),
+            Reads::Locking | Reads::Snapshot(_) => None,
         };
+        let Some(unvalidated) = unvalidated else { return Ok(()) };
+        let Unvalidated { snapshot, keys, ranges } = &unvalidated;
         let statement = Some(snapshot.clone());
         let stored = ReadWrite { need: None, statement, may_wait: true, ..self.as_of(0) };
         if !has_fault(plants::KEYS_NOT_VALIDATED) {
-            stored.get_many(&keys, LockMode::Shared).await?;
+            stored.get_many(keys, LockMode::Shared).await?;
         }
         for part in
             ranges.chunks(RANGES_AT_ONCE).filter(|_| !has_fault(plants::RANGES_NOT_VALIDATED))
         {
-            stored.verify_ranges(&snapshot, part, LockMode::Shared).await?;
+            stored.verify_ranges(snapshot, part, LockMode::Shared).await?;
         }
-        if let Some(optimistic) = &mut self.shared.state.lock().optimistic {
-            keys.iter().for_each(|key| _ = optimistic.keys.remove(key));
-            ranges.iter().for_each(|range| _ = optimistic.ranges.remove(range));
+        if let Reads::Optimistic(reads) = &mut self.shared.state.lock().reads {
+            reads.note_validated(&unvalidated);
         }
         Ok(())
     }

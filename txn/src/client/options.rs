@@ -1,6 +1,9 @@
-//! Time limits: transaction options and the per-request limits derived from them.
+//! The options of a transaction, and the limits for each request that follow from them.
 
+use super::{CommitLease, Isolation, Waiting};
 use proto::Error;
+use proto::request::Age;
+use std::sync::Arc;
 use std::time::Duration;
 use truetime::{Interval, Timestamp};
 
@@ -15,9 +18,36 @@ pub struct TransactionOptions {
     pub timeout: Option<Duration>,
     /// The time limit for one read or one commit step. `None` uses the client's setting.
     pub operation_timeout: Option<Duration>,
-    /// The maximum number of times that [`Client::run_with`](super::Client::run_with) retries after
+    /// The maximum number of times that [`Client::run_as`](super::Client::run_as) retries after
     /// `Aborted`. `None` uses the client's setting.
     pub retries_max: Option<u32>,
+}
+
+/// All that is chosen when a read-write transaction begins. Its retries inherit it.
+#[derive(Clone, Default)]
+pub struct Begin {
+    /// What its reads see.
+    pub isolation: Isolation,
+    /// How it waits for locks.
+    pub waiting: Waiting,
+    /// A lease that must still hold at its commit timestamp (G26).
+    pub lease: Option<Arc<dyn CommitLease>>,
+    /// Its time limits.
+    pub options: TransactionOptions,
+    /// The age of an aborted attempt that it repeats (X2).
+    pub age: Option<Age>,
+}
+
+impl From<TransactionOptions> for Begin {
+    fn from(options: TransactionOptions) -> Begin {
+        Begin { options, ..Begin::default() }
+    }
+}
+
+impl From<Isolation> for Begin {
+    fn from(isolation: Isolation) -> Begin {
+        Begin { isolation, ..Begin::default() }
+    }
 }
 
 /// The time limits for a request.

@@ -1,35 +1,34 @@
-//! The locks that a pipeline takes before its statements run (K13).
+//! Prefetched locks: those that a pipeline takes before its statements run (K13).
 //!
 //! They must close no cycle that the statements would not close by themselves. So the requests for
 //! them do not wait. And a statement that has to wait first frees those that no earlier one has used.
 
-use super::read_write::State;
-use super::{Conflict, Mark, ReadWrite};
+use super::{Mark, ReadWrite};
 use proto::operation::Selection;
 use proto::request::ReadSet;
 use proto::{Error, Key};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A statement waits this long before it frees early locks.
+/// A statement waits this long before it frees prefetched locks.
 const WAIT_MAX: Duration = Duration::from_millis(20);
 
-/// The early locks of the last pipeline.
+/// The prefetched locks of the last pipeline.
 #[derive(Default)]
-pub(super) struct EarlyLocks {
-    /// The number of their first request.
-    first: u32,
+pub(super) struct PrefetchedLocks {
+    /// The point before their first request.
+    since: Mark,
     /// The keys that no statement has read.
     unused: BTreeSet<Key>,
     /// Those that only the running statement has read.
     in_use: Vec<Key>,
-    /// Whether that statement can run again.
-    is_hurried: bool,
+    /// Whether that statement has a [`ShortWaits`].
+    cuts_waits: bool,
     /// Whether a wait of it has reached its limit.
-    pub has_waited: bool,
+    has_timed_out: bool,
 }
 
-impl EarlyLocks {
+impl PrefetchedLocks {
     pub fn note_keys(&mut self, keys: &[Key]) {
         if !self.unused.is_empty() {
             self.in_use.extend(keys.iter().filter_map(|key| self.unused.take(key)));
@@ -48,54 +47,75 @@ impl EarlyLocks {
     }
 
     /// The limit for a wait, from that of the attempt.
-    pub fn limit(&self, own: Option<Duration>) -> Option<Duration> {
-        if self.is_hurried { Some(own.map_or(WAIT_MAX, |own| own.min(WAIT_MAX))) } else { own }
-    }
-}
-
-impl State {
-    /// Takes the early locks that neither an earlier statement nor a write needs.
-    fn take_spare_locks(&mut self) -> Result<(Mark, Vec<Key>), Error> {
-        let EarlyLocks { first, unused, in_use, .. } = std::mem::take(&mut self.early_locks);
-        let mut spare = Vec::new();
-        for key in unused.into_iter().chain(in_use) {
-            if self.own(&key, usize::MAX)?.is_none() {
-                spare.push(key);
-            }
+    pub fn limit(&self, usual: Option<Duration>) -> Option<Duration> {
+        if self.cuts_waits {
+            Some(usual.map_or(WAIT_MAX, |usual| usual.min(WAIT_MAX)))
+        } else {
+            usual
         }
-        Ok((Mark(first), spare))
+    }
+
+    pub fn note_timeout(&mut self) {
+        self.has_timed_out = true;
+    }
+
+    /// Cuts the waits of the next statement short, if any lock is unused. Returns whether one is.
+    fn begin_statement(&mut self) -> bool {
+        if self.unused.is_empty() {
+            return false;
+        }
+        self.in_use.clear();
+        (self.cuts_waits, self.has_timed_out) = (true, false);
+        true
+    }
+
+    /// Takes the keys that no earlier statement has read.
+    fn take(&mut self) -> (Mark, impl Iterator<Item = Key> + use<>) {
+        let PrefetchedLocks { since, unused, in_use, .. } = std::mem::take(self);
+        (since, unused.into_iter().chain(in_use))
     }
 }
 
-/// Cuts the waits of a statement short, until it is dropped.
-pub struct Hurried<'t>(&'t ReadWrite, Mark);
+/// Cuts the waits of a statement short while its attempt holds prefetched locks, until it is dropped.
+pub struct ShortWaits<'t> {
+    txn: &'t ReadWrite,
+    /// The point before the statement's requests.
+    since: Mark,
+}
 
-impl Drop for Hurried<'_> {
+impl Drop for ShortWaits<'_> {
     fn drop(&mut self) {
-        self.0.shared.state.lock().early_locks.is_hurried = false;
+        self.txn.shared.state.lock().prefetched.cuts_waits = false;
     }
 }
 
-impl Hurried<'_> {
+impl ShortWaits<'_> {
     /// Whether a wait was cut short.
-    pub fn has_waited(&self) -> bool {
-        self.0.shared.state.lock().early_locks.has_waited
+    pub fn has_timed_out(&self) -> bool {
+        self.txn.shared.state.lock().prefetched.has_timed_out
     }
 
-    /// Frees the locks of the statement, and the early ones. Its writes must be undone.
+    /// Frees the locks of the statement, and the prefetched ones that no write needs. The writes of the
+    /// statement must be undone.
     ///
     /// # Errors
     /// A release fails.
-    pub async fn make_way(self) -> Result<(), Error> {
-        self.0.free_since(self.1).await?;
-        let (since, keys) = self.0.shared.state.lock().take_spare_locks()?;
-        self.0.free_keys_since(since, keys).await
+    pub async fn free_locks(self) -> Result<(), Error> {
+        self.txn.free_since(self.since).await?;
+        let (since, keys) = self.txn.shared.state.lock().prefetched.take();
+        let mut spare = Vec::new();
+        for key in keys {
+            if self.txn.shared.state.lock().own(&key, usize::MAX)?.is_none() {
+                spare.push(key);
+            }
+        }
+        self.txn.free_keys_since(since, spare).await
     }
 }
 
 impl ReadWrite {
-    /// Awaits reads whose locks come earlier than a statement would take them. In an
-    /// [eager](Self::is_eager) attempt they must not wait, and one refusal frees them all. They return
+    /// Awaits reads whose locks come earlier than a statement would take them. Where writes are
+    /// locked at once, they must not wait, and one refusal frees them all. They return
     /// the keys that no statement would lock. `later` has their keys, if other statements come first.
     ///
     /// # Errors
@@ -105,36 +125,26 @@ impl ReadWrite {
         reads: impl Future<Output = Result<Vec<Key>, Error>>,
         later: Option<BTreeSet<Key>>,
     ) -> Result<(), Error> {
-        if !self.is_eager() {
+        if !self.isolation().locks_writes_at_once() {
             return reads.await.map(drop);
         }
         let since = self.mark();
         let absent = match reads.await {
             Ok(absent) => absent,
             Err(error) if error.is_aborted() => return Err(error),
-            Err(_) => {
-                self.has_met(Conflict::Busy);
-                return self.free_since(since).await;
-            }
+            Err(_) => return self.free_since(since).await,
         };
         if let Some(mut unused) = later {
             absent.iter().for_each(|key| _ = unused.remove(key));
-            self.shared.state.lock().early_locks =
-                EarlyLocks { first: since.0, unused, ..EarlyLocks::default() };
+            self.shared.state.lock().prefetched =
+                PrefetchedLocks { since, unused, ..PrefetchedLocks::default() };
         }
         if absent.is_empty() { Ok(()) } else { self.free_keys_since(since, absent).await }
     }
 
-    /// Call it before a change runs. Returns `None` if no early lock is unused.
-    pub fn hurry(&self) -> Option<Hurried<'_>> {
-        {
-            let early = &mut self.shared.state.lock().early_locks;
-            if early.unused.is_empty() {
-                return None;
-            }
-            early.in_use.clear();
-            (early.is_hurried, early.has_waited) = (true, false);
-        }
-        Some(Hurried(self, self.mark()))
+    /// Call it before a change runs. Returns `None` if no prefetched lock is unused.
+    pub fn shorten_waits(&self) -> Option<ShortWaits<'_>> {
+        let has_unused = self.shared.state.lock().prefetched.begin_statement();
+        has_unused.then(|| ShortWaits { txn: self, since: self.mark() })
     }
 }

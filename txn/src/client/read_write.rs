@@ -3,21 +3,21 @@
 //! Reads take locks at the group leaders (`locking_reads.rs`, `locking_scans.rs`). Writes are
 //! buffered (`buffer.rs`) until the commit (`commit.rs`), but the attempt's own reads see them.
 
-use super::Inner;
-use super::Snapshot;
 use super::batch::Batches;
 use super::bounds::Bounds;
 use super::buffer::Buffered;
 use super::cache::Cache;
-use super::isolation::Isolated;
 use super::locks_first::LocksFirst;
 use super::notes::Notes;
-use super::optimistic::Optimistic;
 use super::options::{Limits, TransactionOptions};
-use super::patience::Patience;
 use super::phase::{Phase, ended};
+use super::prefetched::PrefetchedLocks;
 use super::releases::Numbers;
 use super::spill::Spilled;
+use super::table_locks::LockedTables;
+use super::views::Reads;
+use super::waits::{Waiting, Waits};
+use super::{Begin, CommitLease, Inner, Isolation, Snapshot};
 use parking_lot::Mutex;
 use proto::claim::{Claim, Need};
 use proto::command::Handover;
@@ -63,6 +63,9 @@ pub(super) struct Shared {
     pub inner: Arc<Inner>,
     pub txn: TxnId,
     pub age: Age,
+    pub isolation: Isolation,
+    pub waiting: Waiting,
+    pub lease: Option<Arc<dyn CommitLease>>,
     pub options: TransactionOptions,
     pub limits: Limits,
     /// Whether this is the transaction's first attempt.
@@ -90,9 +93,10 @@ pub(super) struct State {
     pub coordinator: Option<GroupId>,
     pub locks_first: LocksFirst,
     pub bounds: Bounds,
-    pub patience: Patience,
+    pub waits: Waits,
     pub numbers: Numbers,
-    pub early_locks: super::early_locks::EarlyLocks,
+    pub locked_tables: LockedTables,
+    pub prefetched: PrefetchedLocks,
     /// The keys whose writes the commit leaves out.
     pub discarded: Option<KeyRange>,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
@@ -105,10 +109,7 @@ pub(super) struct State {
     pub notes: Notes,
     /// The stored rows that were read.
     pub cache: Cache,
-    /// `None` unless the attempt has snapshot isolation.
-    pub isolated: Option<Isolated>,
-    /// `None` unless the attempt validates its reads at the commit.
-    pub optimistic: Option<Box<Optimistic>>,
+    pub reads: Reads,
     /// The groups where locks are held, with the ballot under which they were taken (X3).
     pub locked: BTreeMap<GroupId, Ballot>,
     /// The groups that were asked for locks, including those that have not answered.
@@ -121,7 +122,7 @@ pub(super) struct State {
     pub assumes: bool,
     /// Whether the attempt has assumed that a key has no row.
     pub has_assumed: bool,
-    /// The same for the attempt before.
+    /// Whether the attempt before has assumed that.
     pub follows_assumption: bool,
     /// Whether a read has failed with `Aborted`.
     is_aborted: bool,
@@ -129,7 +130,7 @@ pub(super) struct State {
     pub is_unanswered: bool,
     /// Why this attempt was aborted, as far as its requests have shown.
     pub abort: Option<Error>,
-    /// The same for the attempt before.
+    /// Why the attempt before was aborted.
     earlier_abort: Option<Error>,
     /// The newest commit timestamp that a read depended on, which is the highest `ahead` in any
     /// `ReplyBody::Read`. It may be in the future, because locks can be released to waiting
@@ -170,22 +171,30 @@ impl Drop for Shared {
 impl ReadWrite {
     pub(super) fn new(
         inner: Arc<Inner>,
-        age: Option<Age>,
-        options: TransactionOptions,
+        begin: Begin,
         limits: Limits,
         now: Timestamp,
     ) -> ReadWrite {
+        let Begin { isolation, waiting, lease, options, age } = begin;
         let txn = inner.next_txn();
         let is_first = age.is_none();
         let observer = inner.observer.get().copied();
         let start = || observer.and_then(|observer| (observer.start)()).unwrap_or(now);
         let age = age.unwrap_or_else(|| Age { start: start(), first: txn });
-        let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
+        let state = Mutex::new(State {
+            spilled: Spilled::new(inner.sizes),
+            reads: Reads::new(isolation),
+            waits: Waits::new(&waiting, isolation),
+            ..State::default()
+        });
         let batches = Batches::default();
         let shared = Shared {
             inner,
             txn,
             age,
+            isolation,
+            waiting,
+            lease,
             options,
             limits,
             is_first,
@@ -196,6 +205,9 @@ impl ReadWrite {
         };
         let attempt = ReadWrite::of(Arc::new(shared));
         observer.inspect(|observer| (observer.begun)(&attempt));
+        if let Some(arbiter) = &attempt.shared.waiting.arbiter {
+            arbiter.admit(txn);
+        }
         attempt
     }
 
@@ -214,12 +226,19 @@ impl ReadWrite {
     }
 
     /// Begins a new attempt at this aborted transaction, with a new id but the same age (X2),
-    /// options and deadline. Keeping the age gives it priority over all transactions that began
+    /// isolation, options and deadline. Keeping the age gives it priority over all transactions that began
     /// later, so it eventually succeeds.
     #[must_use]
     pub fn again(&self) -> ReadWrite {
-        let Shared { inner, age, options, limits, .. } = &*self.shared;
-        let next = ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start);
+        let Shared { inner, age, isolation, waiting, lease, options, limits, .. } = &*self.shared;
+        let begin = Begin {
+            isolation: *isolation,
+            waiting: waiting.clone(),
+            lease: lease.clone(),
+            options: *options,
+            age: Some(*age),
+        };
+        let next = ReadWrite::new(inner.clone(), begin, *limits, age.start);
         next.shared.state.lock().follows_assumption = self.has_assumed();
         next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
         next.shared.state.lock().locks_first = self.shared.state.lock().locks_first.again();
@@ -248,11 +267,7 @@ impl ReadWrite {
     /// Counts the later reads, also those of its snapshots, and returns their counter.
     pub fn count_trips(&self) -> Arc<super::Trips> {
         let trips = self.shared.trips.get_or_init(Arc::default);
-        let state = self.shared.state.lock();
-        let own = state.isolated.iter().flat_map(|isolated| &isolated.snapshot);
-        for snapshot in
-            own.chain(state.optimistic.iter().flat_map(|optimistic| &optimistic.snapshot))
-        {
+        if let Some(snapshot) = self.shared.state.lock().reads.snapshot() {
             snapshot.count_trips(trips.clone());
         }
         trips.clone()
@@ -268,6 +283,11 @@ impl ReadWrite {
         self.shared.age
     }
 
+    /// The isolation with which the transaction has begun.
+    pub fn isolation(&self) -> Isolation {
+        self.shared.isolation
+    }
+
     /// The transaction's deadline, if any.
     pub fn deadline(&self) -> Option<Timestamp> {
         self.shared.limits.deadline
@@ -280,24 +300,11 @@ impl ReadWrite {
         ReadWrite { need: Some(need.into()), ..self.clone() }
     }
 
-    /// Returns a handle to the same transaction for the reads of a query. With
-    /// [snapshot isolation](Self::isolate), they see the snapshot.
-    #[must_use]
-    pub fn viewing(self) -> ReadWrite {
-        let statement = self.statement.clone().or_else(|| self.statement_snapshot());
-        ReadWrite { is_viewing: true, statement, ..self }
-    }
-
     /// Returns a handle to the same transaction for reads that no other read can join.
     #[must_use]
     pub fn alone(mut self) -> ReadWrite {
         self.gathers = false;
         self
-    }
-
-    /// The opposite of [`viewing`](Self::viewing).
-    pub(super) fn locking(&self) -> ReadWrite {
-        ReadWrite { is_viewing: false, ..self.clone() }
     }
 
     pub(super) fn need(&self, mode: LockMode) -> Need {

@@ -1,16 +1,17 @@
 //! Numbers requests, so that an attempt can free their locks before it ends (G48).
 
-use super::ReadWrite;
 use super::read_write::State;
+use super::views::Reads;
+use super::{ReadWrite, Snapshot};
 use futures::future::{BoxFuture, try_join_all};
 use proto::locking::{Aim, Detail, Part, Release};
 use proto::operation::Operation;
-use proto::{Error, GroupId, Key};
+use proto::{Error, GroupId, Key, TxnId};
 use std::collections::BTreeMap;
 
 /// A point among the requests of an attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark(pub(super) u32);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Mark(u32);
 
 /// The numbers of an attempt's requests.
 #[derive(Default)]
@@ -25,15 +26,54 @@ pub(super) struct Numbers {
     unanswered: Option<u32>,
     /// The highest number that each group has got.
     sent: BTreeMap<GroupId, u32>,
-    /// The first key of each table with locks that a statement has asked for, and their first number.
-    pub tables: BTreeMap<Key, u32>,
-    /// The same for the running statement, which may still run again under another schema.
-    pub statement_tables: BTreeMap<Key, u32>,
 }
 
 impl Numbers {
-    pub fn next(&self) -> u32 {
-        if self.has_mark { self.current } else { 0 }
+    /// The point of the next requests. Before the first mark, it precedes all marks.
+    pub fn next(&self) -> Mark {
+        Mark(if self.has_mark { self.current } else { 0 })
+    }
+
+    fn mark(&mut self) -> Mark {
+        self.has_mark = true;
+        Mark(self.advance())
+    }
+
+    /// Returns a number that only one conditional request has.
+    fn reserve(&mut self) -> u32 {
+        let number = self.advance();
+        self.advance();
+        number
+    }
+
+    fn note_sent(&mut self, group: GroupId, number: u32) {
+        if number > 0 {
+            let sent = self.sent.entry(group).or_default();
+            *sent = number.max(*sent);
+        }
+    }
+
+    /// Begins to free the requests from `first` to `last`, or to the newest. Returns that last number,
+    /// and the groups that have got such a request, if there are any.
+    fn begin_release(&mut self, first: u32, last: Option<u32>) -> Option<(u32, Vec<GroupId>)> {
+        let sent = self.sent.iter().filter(|(_, sent)| **sent >= first);
+        let groups = Vec::from_iter(sent.map(|(group, _)| *group));
+        if groups.is_empty() {
+            return None;
+        }
+        let last = last.unwrap_or(self.current);
+        self.advance();
+        self.freed_upto = self.freed_upto.max(last);
+        self.unanswered = Some(self.unanswered.map_or(first, |earlier| earlier.min(first)));
+        Some((last, groups))
+    }
+
+    /// Notes that all groups have answered a release.
+    fn end_release(&mut self, first: u32, part: &Part) {
+        self.unanswered = self.unanswered.filter(|earlier| *earlier < first);
+        if *part == Part::All {
+            self.sent.values_mut().for_each(|sent| *sent = (first - 1).min(*sent));
+        }
     }
 
     /// Whether a release has overtaken the request with this number.
@@ -58,12 +98,10 @@ impl State {
             // The request could rely on a lock that the release still frees.
             return Err(self.note_abort(Error::aborted("a release of its locks has no answer")));
         }
-        let number = if aim.is_conditional() { number } else { self.numbers.next() };
-        if number > 0 {
-            let sent = self.numbers.sent.entry(group).or_default();
-            *sent = number.max(*sent);
-        }
-        let snapshot = self.statement_time().filter(|_| aim != Aim::Table);
+        let number = if aim.is_conditional() { number } else { self.numbers.next().0 };
+        self.numbers.note_sent(group, number);
+        let snapshot = self.reads.statement_snapshot().filter(|_| aim != Aim::Table);
+        let snapshot = snapshot.map(Snapshot::timestamp);
         Ok(Detail { number, aim, snapshot })
     }
 }
@@ -72,25 +110,21 @@ impl ReadWrite {
     /// Returns the point from which [`free_since`](Self::free_since) frees locks. All writes so far
     /// must have theirs.
     pub fn mark(&self) -> Mark {
-        let numbers = &mut self.shared.state.lock().numbers;
-        numbers.has_mark = true;
-        Mark(numbers.advance())
+        self.shared.state.lock().numbers.mark()
     }
 
-    /// Returns a handle for one read of keys that should have no rows. Below SERIALIZABLE at the
-    /// PostgreSQL port, it locks only those that have none (G47).
+    /// Returns a handle for one read of keys that should have no rows. Where writes are locked
+    /// at once, it locks only those that have none (G47).
     #[must_use]
     pub fn inserting(self) -> ReadWrite {
         self.aiming(Aim::Insert)
     }
 
     pub(super) fn aiming(mut self, aim: Aim) -> ReadWrite {
-        let mut state = self.shared.state.lock();
-        if state.is_eager() {
-            self.aim = (aim, state.numbers.advance());
-            state.numbers.advance();
+        if self.isolation().locks_writes_at_once() {
+            let number = self.shared.state.lock().numbers.reserve();
+            self.aim = (aim, number);
         }
-        drop(state);
         self
     }
 
@@ -100,7 +134,7 @@ impl ReadWrite {
     /// # Errors
     /// As for a read. The attempt can then take no further lock.
     pub async fn free_since(&self, mark: Mark) -> Result<(), Error> {
-        self.shared.state.lock().numbers.tables.retain(|_, first| *first < mark.0);
+        self.shared.state.lock().locked_tables.forget_since(mark);
         self.free(mark.0, None, Part::All).await
     }
 
@@ -125,35 +159,24 @@ impl ReadWrite {
         }
     }
 
-    pub(super) async fn free(
-        &self,
-        first: u32,
-        last: Option<u32>,
-        part: Part,
-    ) -> Result<(), Error> {
+    /// Frees the locks since a mark, so that these waiters get them first (G49).
+    pub(super) async fn yield_since(&self, mark: Mark, passing: Vec<TxnId>) -> Result<(), Error> {
+        self.free(mark.0, None, Part::Yielded(passing)).await
+    }
+
+    async fn free(&self, first: u32, last: Option<u32>, part: Part) -> Result<(), Error> {
         let (last, groups) = {
             let state = &mut *self.open_state()?;
-            let numbers = &mut state.numbers;
-            let sent = numbers.sent.iter().filter(|(_, sent)| **sent >= first);
-            let groups = Vec::from_iter(sent.map(|(group, _)| *group));
-            if groups.is_empty() {
-                return Ok(());
-            }
-            let last = last.unwrap_or(numbers.current);
-            numbers.advance();
-            numbers.freed_upto = numbers.freed_upto.max(last);
-            numbers.unanswered = Some(numbers.unanswered.map_or(first, |own| own.min(first)));
+            let Some(release) = state.numbers.begin_release(first, last) else { return Ok(()) };
             let keys = if let Part::Keys(keys) = &part { Some(&keys[..]) } else { None };
             state.cache.forget(keys);
-            state.isolated.iter_mut().for_each(|isolated| isolated.forget_locks(keys));
-            (last, groups)
+            if let Reads::Snapshot(reads) = &mut state.reads {
+                reads.forget_locks(keys);
+            }
+            release
         };
         self.send_release(groups, first, last, &part).await?;
-        let numbers = &mut self.shared.state.lock().numbers;
-        numbers.unanswered = numbers.unanswered.filter(|own| *own < first);
-        if part == Part::All {
-            numbers.sent.values_mut().for_each(|sent| *sent = (first - 1).min(*sent));
-        }
+        self.shared.state.lock().numbers.end_release(first, &part);
         Ok(())
     }
 

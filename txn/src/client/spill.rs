@@ -106,7 +106,9 @@ impl State {
         self.spilled.count += self.undo.len();
         self.notes.clear_memory();
         self.clear_memory();
-        self.isolated.iter_mut().for_each(|isolated| isolated.forget_keys());
+        if let super::views::Reads::Snapshot(reads) = &mut self.reads {
+            reads.forget_keys();
+        }
         Ok(())
     }
 }

@@ -1,19 +1,42 @@
 //! Locks a table in one of PostgreSQL's modes (G45).
 
-use super::ReadWrite;
-use super::patience::Conflict;
-use super::read_write::State;
+use super::views::Reads;
+use super::{Mark, ReadWrite};
 use proto::keys::key_after;
-use proto::locking::{Aim, Part, TableMode};
+use proto::locking::{Aim, TableMode};
 use proto::retired::table_of;
-use proto::{Error, Key, KeyRange};
+use proto::{Conflict, Error, Key, KeyRange};
+use std::collections::BTreeMap;
 
-impl State {
-    /// Notes the table of a read with a lock such as `FOR UPDATE`.
-    pub(super) fn note_asked(&mut self, key: &Key) {
-        if let Some(table) = table_of(key).filter(|_| self.is_eager()) {
-            let number = self.numbers.next();
-            self.numbers.statement_tables.entry(Key::copy_from_slice(table)).or_insert(number);
+/// The tables in which statements have asked for locks, as `FOR UPDATE` does. Each has its first key,
+/// and the point of its first such request.
+#[derive(Default)]
+pub(super) struct LockedTables {
+    of_earlier_statements: BTreeMap<Key, Mark>,
+    /// The running statement may still run again under another schema.
+    of_running_statement: BTreeMap<Key, Mark>,
+}
+
+impl LockedTables {
+    /// Notes the table of a key for which the running statement asks.
+    pub fn note_key(&mut self, key: &Key, at: Mark) {
+        if let Some(table) = table_of(key) {
+            self.of_running_statement.entry(Key::copy_from_slice(table)).or_insert(at);
+        }
+    }
+
+    pub fn forget_since(&mut self, mark: Mark) {
+        self.of_earlier_statements.retain(|_, first| *first < mark);
+    }
+
+    fn note_table(&mut self, start: Key, at: Mark) {
+        self.of_earlier_statements.entry(start).or_insert(at);
+    }
+
+    fn end_run(&mut self, counts: bool) {
+        let tables = std::mem::take(&mut self.of_running_statement);
+        if counts {
+            tables.into_iter().for_each(|(start, at)| self.note_table(start, at));
         }
     }
 }
@@ -41,9 +64,8 @@ impl ReadWrite {
                 whole.claiming(claim).lock(&rest, claim.mode()).await
             };
             match locked.await {
-                Err(_) if self.has_met(Conflict::InTheWay) => {
-                    let passing = std::mem::take(&mut self.shared.state.lock().patience.passing);
-                    self.free(since.0, None, Part::Yielded(passing)).await?;
+                Err(Error::Conflict(Conflict::InTheWay(passing))) => {
+                    self.yield_since(since, passing).await?;
                 }
                 done => return done,
             }
@@ -64,7 +86,13 @@ impl ReadWrite {
         Box::pin(self.validate()).await?;
         self.lock_table(range, path, mode).await?;
         self.shared.inner.passed(self.newest_seen()).await?;
-        match self.transaction_snapshot() {
+        let snapshot = match &self.shared.state.lock().reads {
+            Reads::Snapshot(reads) if !self.isolation().is_read_committed() => {
+                reads.snapshot().cloned()
+            }
+            _ => None,
+        };
+        match snapshot {
             Some(snapshot) => self.verify_locked(&snapshot, std::slice::from_ref(range)).await,
             None => Ok(()),
         }
@@ -72,23 +100,17 @@ impl ReadWrite {
 
     /// Notes that a statement has asked for locks in the table with these keys.
     pub fn note_locked(&self, range: &KeyRange) {
-        let numbers = &mut self.shared.state.lock().numbers;
-        let number = numbers.next();
-        numbers.tables.entry(range.start.clone()).or_insert(number);
+        let state = &mut *self.shared.state.lock();
+        state.locked_tables.note_table(range.start.clone(), state.numbers.next());
     }
 
     /// Ends a run of a statement. If its result counts, so do the locks that it has asked for (G31).
     pub fn end_run(&self, counts: bool) {
-        let numbers = &mut self.shared.state.lock().numbers;
-        for (table, number) in
-            std::mem::take(&mut numbers.statement_tables).into_iter().filter(|_| counts)
-        {
-            numbers.tables.entry(table).or_insert(number);
-        }
+        self.shared.state.lock().locked_tables.end_run(counts);
     }
 
     /// Whether the attempt still has such locks in the table with this first key.
     pub fn has_locked(&self, start: &Key) -> bool {
-        self.shared.state.lock().numbers.tables.contains_key(start)
+        self.shared.state.lock().locked_tables.of_earlier_statements.contains_key(start)
     }
 }

@@ -1,11 +1,10 @@
 //! Waits for locks: those of patient transactions, and those with a time limit (G23, G25, G49).
 
-use super::ReadWrite;
-use futures::future::BoxFuture;
-use futures::future::{Either, join_all, pending, select};
+use super::{Isolation, ReadWrite};
+use futures::future::{BoxFuture, Either, join_all, pending, select};
 use proto::locking::{Aim, Part};
 use proto::operation::{Manner, Operation, Question};
-use proto::{Error, GroupId, TxnId};
+use proto::{Conflict, Error, GroupId, TxnId};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +18,8 @@ const FIRST_LOOK: Duration = Duration::from_millis(20);
 
 /// Finds the deadlocks that an attempt is in (G49).
 pub trait Arbiter: Send + Sync {
+    /// Is called with each attempt that has this arbiter, before its first request.
+    fn admit(&self, attempt: TxnId);
     /// The time of waiting between two calls of `judge`.
     fn period(&self) -> Duration;
     /// Looks at all waits. Only an attempt that `may_fail` gets [`Verdict::Fail`].
@@ -36,34 +37,40 @@ pub enum Verdict {
     LetPass(Vec<TxnId>),
 }
 
-/// The cause of an error that another transaction has brought about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Conflict {
-    /// A row has changed since the statement's snapshot. The statement can run again (G22).
-    Outdated,
-    /// A lock was not free in time. The transaction keeps its other locks.
-    Busy,
-    /// The wait was a part of a deadlock. After an error other than `Aborted`, the transaction keeps
-    /// its other locks.
-    Deadlock,
-    /// A table lock must let others pass.
-    InTheWay,
+/// How a transaction waits for locks. The default is wound-wait, without a time limit (X2).
+#[derive(Clone, Default)]
+pub struct Waiting {
+    /// Whether it wounds younger holders. Any other manner needs a limit or an arbiter, unless a
+    /// delay of a second is a good enough sign of a deadlock.
+    pub manner: Manner,
+    /// The limit for each wait, until [`ReadWrite::limit_waits`] changes it.
+    pub limit: Option<Duration>,
+    /// Ends its deadlocks. With an arbiter, the transaction sends no marks.
+    pub arbiter: Option<Arc<dyn Arbiter>>,
 }
 
-/// How an attempt waits.
+/// The part of an attempt's [`Waiting`] that can change.
 #[derive(Default)]
-pub(super) struct Patience {
+pub(super) struct Waits {
     manner: Manner,
     limit: Option<Duration>,
     /// Whether a request without a wait has made it patient in some group.
     has_tried: bool,
-    pub conflict: Option<Conflict>,
-    /// With one, the attempt sends no marks.
-    arbiter: Option<Arc<dyn Arbiter>>,
-    /// See [`Conflict::InTheWay`].
-    pub passing: Vec<TxnId>,
     /// Is `None` unless [`ReadWrite::time_for_locks`] was called.
     stopwatch: Option<Stopwatch>,
+}
+
+impl Waits {
+    pub fn new(waiting: &Waiting, isolation: Isolation) -> Waits {
+        let manner =
+            if isolation.locks_writes_at_once() { Manner::Patient } else { waiting.manner };
+        Waits { manner, limit: waiting.limit, ..Waits::default() }
+    }
+
+    /// Whether an older transaction may wait for this one, so that its own waits can close a cycle.
+    fn may_be_spared(&self) -> bool {
+        self.has_tried || self.manner == Manner::Patient
+    }
 }
 
 /// Measures the time during which some request for locks is open.
@@ -80,7 +87,7 @@ struct Timed<'t>(&'t ReadWrite);
 impl Timed<'_> {
     fn change(&self, by: isize) {
         let now = self.0.shared.inner.clock.now().map(|now| now.latest());
-        if let Some(watch) = &mut self.0.shared.state.lock().patience.stopwatch {
+        if let Some(watch) = &mut self.0.shared.state.lock().waits.stopwatch {
             let now = now.unwrap_or(watch.since);
             watch.total += if watch.open > 0 { now.since(watch.since) } else { Duration::ZERO };
             (watch.open, watch.since) = (watch.open.saturating_add_signed(by), now);
@@ -111,37 +118,25 @@ impl Drop for Marked<'_> {
 }
 
 impl ReadWrite {
-    /// Makes the attempt patient. It must then hold all its locks before it commits.
+    /// Makes the attempt patient from now on. It must then hold all its locks before it commits.
     pub fn be_patient(&self) {
-        self.shared.state.lock().patience.manner = Manner::Patient;
+        self.shared.state.lock().waits.manner = Manner::Patient;
     }
 
-    /// Makes the attempt wait for younger ones that are patient. Its waits need a limit or an arbiter.
-    pub fn be_sparing(&self) {
-        let patience = &mut self.shared.state.lock().patience;
-        if patience.manner == Manner::Wounding {
-            patience.manner = Manner::Sparing;
-        }
-    }
-
-    /// Lets an arbiter end the attempt's deadlocks.
-    pub fn set_arbiter(&self, arbiter: Arc<dyn Arbiter>) {
-        self.shared.state.lock().patience.arbiter = Some(arbiter);
-    }
-
-    /// Whether the attempt has an arbiter, as only those of the PostgreSQL port do.
-    pub fn is_of_port(&self) -> bool {
-        self.shared.state.lock().patience.arbiter.is_some()
+    /// Whether an arbiter ends the attempt's deadlocks. It can then take locks in the order in which
+    /// PostgreSQL does (G49).
+    pub fn has_arbiter(&self) -> bool {
+        self.shared.waiting.arbiter.is_some()
     }
 
     /// How long the attempt has waited for answers to its requests for locks, since the first call.
     pub fn time_for_locks(&self) -> Duration {
-        self.shared.state.lock().patience.stopwatch.get_or_insert_default().total
+        self.shared.state.lock().waits.stopwatch.get_or_insert_default().total
     }
 
     /// Limits each later wait for a lock.
     pub fn limit_waits(&self, limit: Option<Duration>) {
-        self.shared.state.lock().patience.limit = limit;
+        self.shared.state.lock().waits.limit = limit;
     }
 
     /// Returns a handle to the same transaction. Its reads fail if their locks are not free.
@@ -150,22 +145,8 @@ impl ReadWrite {
         ReadWrite { may_wait: false, ..self }
     }
 
-    /// Returns whether this conflict has caused the last error, and forgets it.
-    pub fn has_met(&self, conflict: Conflict) -> bool {
-        self.shared.state.lock().patience.conflict.take_if(|met| *met == conflict).is_some()
-    }
-
     pub(super) fn manner(&self) -> Manner {
-        if self.may_wait { self.shared.state.lock().patience.manner } else { Manner::NoWait }
-    }
-
-    fn met(&self, conflict: Conflict, error: Error) -> Error {
-        let met = &mut self.shared.state.lock().patience.conflict;
-        // Another request of the statement may have found that it must run again (K12).
-        if (*met, conflict) != (Some(Conflict::Outdated), Conflict::Busy) {
-            *met = Some(conflict);
-        }
-        error
+        if self.may_wait { self.shared.state.lock().waits.manner } else { Manner::NoWait }
     }
 
     /// Awaits a call that takes locks in a group.
@@ -174,17 +155,17 @@ impl ReadWrite {
         group: GroupId,
         call: impl Future<Output = Result<T, Error>> + Unpin,
     ) -> Result<T, Error> {
-        let (limit, is_spared, arbiter, is_timed) = {
+        let arbiter = &self.shared.waiting.arbiter;
+        let (limit, is_spared, is_timed) = {
             let state = self.shared.state.lock();
-            let Patience { manner, limit, has_tried, arbiter, stopwatch, .. } = &state.patience;
-            let limit = state.early_locks.limit(*limit);
-            (limit, *has_tried || *manner == Manner::Patient, arbiter.clone(), stopwatch.is_some())
+            let limit = state.prefetched.limit(state.waits.limit);
+            (limit, state.waits.may_be_spared(), state.waits.stopwatch.is_some())
         };
         let _timed = is_timed.then(|| Timed(self)).inspect(|timed| timed.change(1));
         if !self.may_wait {
-            self.shared.state.lock().patience.has_tried = true;
+            self.shared.state.lock().waits.has_tried = true;
             return call.await.map_err(|error| match error {
-                Error::FailedPrecondition(_) => self.met(Conflict::Busy, error),
+                Error::FailedPrecondition(_) => Conflict::Busy.into(),
                 _ => error,
             });
         }
@@ -194,7 +175,7 @@ impl ReadWrite {
         let mut marked = Marked(None);
         let watch = Box::pin(async {
             let stall = pin!(async {
-                match &arbiter {
+                match arbiter {
                     Some(arbiter) => self.consult(group, &**arbiter).await,
                     None if is_spared => self.stall(group, &mut marked).await,
                     None => pending().await,
@@ -223,24 +204,15 @@ impl ReadWrite {
             pause = if waited < period { (pause * 2).min(period - waited) } else { period };
             match arbiter.judge(waited >= period).await {
                 Verdict::Wait => {}
-                // The application has seen rows that only its locks keep as they were.
-                Verdict::Fail if !self.is_eager() => {
-                    self.give_up_locks();
-                    return self.met(Conflict::Deadlock, Error::aborted("deadlock detected"));
-                }
                 Verdict::Fail => {
-                    return self.met(
-                        Conflict::Deadlock,
-                        Error::DeadlineExceeded("deadlock detected".into()),
-                    );
+                    // At SERIALIZABLE, the application has seen rows that only its locks keep as they were.
+                    let aborts = !self.isolation().locks_writes_at_once();
+                    if aborts {
+                        self.give_up_locks();
+                    }
+                    return Conflict::Deadlock { aborts }.into();
                 }
-                Verdict::LetPass(passing) if is_table => {
-                    self.shared.state.lock().patience.passing = passing;
-                    return self.met(
-                        Conflict::InTheWay,
-                        Error::DeadlineExceeded("others must pass".into()),
-                    );
-                }
+                Verdict::LetPass(passing) if is_table => return Conflict::InTheWay(passing).into(),
                 Verdict::LetPass(passing) => {
                     let part = Part::Yielded(passing);
                     if let Err(error) = self.send_release(vec![group], 0, 0, &part).await {
@@ -265,8 +237,8 @@ impl ReadWrite {
     async fn time_out(&self, group: GroupId, limit: Option<Duration>) -> Error {
         let Some(limit) = limit else { return pending().await };
         self.still_waiting(group, limit).await;
-        self.shared.state.lock().early_locks.has_waited = true;
-        self.met(Conflict::Busy, Error::DeadlineExceeded("the lock was not free in time".into()))
+        self.shared.state.lock().prefetched.note_timeout();
+        Conflict::Busy.into()
     }
 
     /// Completes when the leader confirms a wait after `period`. A slow answer does not count.
@@ -297,8 +269,10 @@ impl ReadWrite {
                 )
             };
             let answers = join_all(asked.into_iter().map(mark)).await;
-            let wound = answers.into_iter().filter_map(Result::err).find(Error::is_aborted);
-            wound.map_or(Ok(()), |error| Err(self.met(Conflict::Deadlock, error)))
+            if answers.iter().any(|answer| answer.as_ref().is_err_and(Error::is_aborted)) {
+                return Err(Conflict::Deadlock { aborts: true }.into());
+            }
+            Ok(())
         })
     }
 }

@@ -4,7 +4,6 @@ use super::results::Resume;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
-use crate::session::transactions::Reading;
 use crate::session::transactions::{OpenTransaction, is_read_write};
 use bytes::{Buf, BufMut, Bytes};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::read_write::ReadLockMode;
@@ -16,6 +15,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     DirectedReadOptions, Transaction, TransactionOptions, TransactionSelector,
 };
 use sql::{Database, ErrorKind, ReadOnlyTransaction};
+use sql::{IsolationRequest, Level, ReadLocks};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -208,21 +208,27 @@ async fn begin_read_write(
 ) -> Result<Arc<OpenTransaction>, Status> {
     let level = IsolationLevel::try_from(options.isolation_level)
         .map_err(|_| failure::invalid("The isolation level does not exist"))?;
-    let is_repeatable_read = level == IsolationLevel::RepeatableRead;
+    let level = match level {
+        IsolationLevel::RepeatableRead => Level::RepeatableRead,
+        IsolationLevel::Serializable | IsolationLevel::Unspecified => Level::Serializable,
+    };
     let (previous, locks) = match &options.mode {
         Some(Mode::ReadWrite(mode)) => {
             (mode.multiplexed_session_previous_transaction_id.clone(), mode.read_lock_mode())
         }
         _ => Default::default(),
     };
-    let is_optimistic = locks == ReadLockMode::Optimistic
-        || is_repeatable_read && locks == ReadLockMode::Unspecified;
+    let locks = match locks {
+        ReadLockMode::Unspecified => ReadLocks::Unspecified,
+        ReadLockMode::Pessimistic => ReadLocks::Pessimistic,
+        ReadLockMode::Optimistic => ReadLocks::Optimistic,
+    };
     let begun = gateway.transactions.begin(
         &gateway.ambient,
         &session.database,
         &previous,
         session.regular.as_deref(),
-        Reading { is_repeatable_read, is_optimistic },
+        IsolationRequest::SpannerApi(level, locks),
     );
     let open = begun.await?;
     open.is_excluded.store(options.exclude_txn_from_change_streams, Ordering::Relaxed);

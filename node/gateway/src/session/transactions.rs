@@ -27,6 +27,7 @@ use futures::future::join;
 use later::Later;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
+use sql::IsolationRequest;
 use sql::Parsed;
 use sql::{Database, Error, ErrorKind, Params, Transaction};
 use std::collections::BTreeMap;
@@ -38,6 +39,7 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::task::AbortHandle;
 use tonic::{Code, Status};
 use truetime::Timestamp;
+use txn::client::Begin;
 use txn::client::ReadWrite;
 
 /// The first byte of a read-write transaction id, and the id's length.
@@ -84,13 +86,6 @@ pub(crate) struct Transactions {
 /// The results of recent commits and their databases, keyed by transaction number.
 type Commits = Mutex<BTreeMap<u64, (Timestamp, Prefix, Committed)>>;
 
-/// How a read-write transaction has asked to read.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Reading {
-    pub is_repeatable_read: bool,
-    pub is_optimistic: bool,
-}
-
 /// A client's read-write transaction.
 pub(crate) struct OpenTransaction {
     /// The id that clients send.
@@ -99,7 +94,7 @@ pub(crate) struct OpenTransaction {
     pub age: Age,
     /// Whether change streams may leave the transaction out.
     pub is_excluded: AtomicBool,
-    reading: Reading,
+    isolation: IsolationRequest,
     number: u64,
     /// The transaction, for keep-alives and rollbacks. `None` once it has ended.
     alive: Mutex<Option<ReadWrite>>,
@@ -175,7 +170,7 @@ impl Transactions {
         database: &Arc<Database>,
         previous: &Bytes,
         session: Option<&str>,
-        reading: Reading,
+        isolation: IsolationRequest,
     ) -> Result<Arc<OpenTransaction>, Status> {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(crate::stop::stopping());
@@ -197,8 +192,8 @@ impl Transactions {
         {
             earlier.rollback().await;
         }
-        let transaction = begin_attempt(database, age, reading).await?;
-        let open = self.open(ambient, number, database, transaction, reading);
+        let transaction = begin_attempt(database, age, isolation).await?;
+        let open = self.open(ambient, number, database, transaction, isolation);
         let mut known = self.known.lock();
         if known.len() >= KNOWN_MAX {
             let ended = known.iter().find(|(_, open)| open.alive.lock().is_none());
@@ -215,7 +210,7 @@ impl Transactions {
         number: u64,
         database: &Arc<Database>,
         transaction: Transaction,
-        reading: Reading,
+        isolation: IsolationRequest,
     ) -> Arc<OpenTransaction> {
         let age = transaction.age();
         let began = ambient.now();
@@ -229,7 +224,7 @@ impl Transactions {
             id: self.id(number),
             database: database.clone(),
             age,
-            reading,
+            isolation,
             number,
             alive,
             is_excluded: AtomicBool::new(false),
@@ -462,18 +457,14 @@ fn check_wanted(transaction: &Transaction) -> Result<(), Status> {
 async fn begin_attempt(
     database: &Database,
     age: Option<Age>,
-    reading: Reading,
+    isolation: IsolationRequest,
 ) -> Result<Transaction, Status> {
-    let begun = database.begin_transaction(age).await;
-    let mut transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
+    let begin = async {
+        let isolation = database.granted(isolation).await?;
+        database.begin_as(Begin { isolation, age, ..Begin::default() }).await
+    };
+    let mut transaction = begin.await.map_err(|error| failure::status(&error, Request::Sql))?;
     transaction.attend(database);
-    if reading.is_repeatable_read {
-        transaction.ask_for_repeatable_read();
-        transaction.verify_reads_of_changes();
-    }
-    if reading.is_optimistic {
-        transaction.inner().be_optimistic();
-    }
     Ok(transaction)
 }
 
@@ -697,8 +688,8 @@ impl TransactionGuard {
         if let State::Unsettled(..) = &self.turn.state {
             return Ok(false);
         }
-        let OpenTransaction { database, age, reading, .. } = &*self.open;
-        let transaction = begin_attempt(database, Some(*age), *reading).await?;
+        let OpenTransaction { database, age, isolation, .. } = &*self.open;
+        let transaction = begin_attempt(database, Some(*age), *isolation).await?;
         let mut alive = self.open.alive.lock();
         if self.open.is_rolled_back.load(Ordering::SeqCst) {
             return Ok(false);

@@ -4,7 +4,7 @@ use super::named::find_leaders;
 use super::script::{self, Performer};
 use super::session::{Reader, Session, cell};
 use super::{Failed, Halt, Run};
-use crate::scenario::{Action, Isolation, Step};
+use crate::scenario::{Action, Step};
 use futures::future::join_all;
 use history::{Cell, Kind, Operation};
 use proto::request::LockMode;
@@ -72,10 +72,7 @@ impl Performer for Client<'_> {
             }
             _ => {
                 let operation = self.session.begin(Kind::ReadWrite).await?;
-                let txn = self.session.client.begin()?;
-                if first.isolation == Isolation::Snapshot {
-                    txn.isolate();
-                }
+                let txn = self.session.client.begin_as(first.isolation.into())?;
                 let operation = Operation { txn: txn.id(), ..operation };
                 Open::Writing(txn, operation)
             }

@@ -11,10 +11,19 @@ use sim::Party;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::{Client, ReadWrite, Snapshot, TimestampBound};
+use txn::client::{Begin, Client, ReadWrite, Snapshot, TimestampBound};
 
 /// How often an aborted transaction is tried.
 pub const ATTEMPTS_MAX: i64 = 32;
+
+impl From<Isolation> for Begin {
+    fn from(isolation: Isolation) -> Begin {
+        match isolation {
+            Isolation::Serializable => Begin::default(),
+            Isolation::Snapshot => txn::client::Isolation::SNAPSHOT.into(),
+        }
+    }
+}
 
 /// A client of a named workload.
 pub struct Session<'r> {
@@ -72,7 +81,7 @@ impl<'r> Session<'r> {
     async fn commit(&self, reads: &[Key], changes: &[(&Key, i64)]) -> Result<u64, Failed> {
         let mut operation = self.begin(Kind::ReadWrite).await?;
         let began_ns = operation.began_ns;
-        let mut txn = self.client.begin()?;
+        let mut txn = self.client.begin_as(self.run.scenario.workload.isolation.into())?;
         let mut attempts = 1;
         while let Err(error) = self.attempt(&txn, operation, reads, changes).await {
             if !error.is_aborted() || attempts == ATTEMPTS_MAX {
@@ -95,8 +104,7 @@ impl<'r> Session<'r> {
         changes: &[(&Key, i64)],
     ) -> Result<(), Error> {
         operation.txn = txn.id();
-        let found = if self.run.scenario.workload.isolation == Isolation::Snapshot {
-            txn.isolate();
+        let found = if txn.isolation().reads_snapshots() {
             txn.clone().viewing().get_many(reads, LockMode::Shared).await?
         } else {
             txn.get_many(reads, LockMode::Exclusive).await?

@@ -245,11 +245,11 @@ impl<'r> Session<'r> {
         self.open = Some(if let Some(bound) = read_at {
             Open::Reading(Box::new(self.database.begin_read_only(bound).await?))
         } else {
-            let txn = self.database.begin_transaction(*age).await?;
+            let txn = self
+                .database
+                .begin_as(txn::client::Begin { age: *age, ..isolation.into() })
+                .await?;
             *age = Some(txn.age());
-            if isolation == Isolation::Snapshot {
-                txn.inner().isolate();
-            }
             Open::Writing(Box::new(txn))
         });
         Ok(())

@@ -14,10 +14,31 @@ pub enum TransactionKind {
 pub struct Characteristics {
     /// Whether it may write.
     pub kind: Option<TransactionKind>,
-    /// Whether the isolation level is `REPEATABLE READ`, and not `SERIALIZABLE`.
-    pub is_repeatable_read: Option<bool>,
-    /// Whether a level other than `REPEATABLE READ` is `READ COMMITTED` (G21).
-    pub is_read_committed: bool,
+    /// Its isolation level.
+    pub level: Option<Level>,
+}
+
+/// An isolation level, as a statement names it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Level {
+    /// `READ COMMITTED`, or `READ UNCOMMITTED`.
+    ReadCommitted,
+    /// `REPEATABLE READ`.
+    RepeatableRead,
+    /// `SERIALIZABLE`.
+    #[default]
+    Serializable,
+}
+
+impl Level {
+    /// The name in PostgreSQL's settings.
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::ReadCommitted => "read committed",
+            Level::RepeatableRead => "repeatable read",
+            Level::Serializable => "serializable",
+        }
+    }
 }
 
 /// A variable that `SHOW VARIABLE` can display.

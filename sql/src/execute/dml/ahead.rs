@@ -12,7 +12,6 @@ use futures::future::{BoxFuture, join, join_all};
 use std::sync::Arc;
 use tables::catalog::Access;
 use tables::write::Ahead;
-use txn::client::Conflict;
 
 #[doc(hidden)]
 impl Transaction {
@@ -23,7 +22,7 @@ impl Transaction {
         statements: &'a [(&'a Parsed, &'a Params)],
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let is_read_committed = self.txn.is_read_committed();
+            let is_read_committed = self.txn.isolation().is_read_committed();
             if is_read_committed && self.txn.begin_statement(false).await.is_err() {
                 return;
             }
@@ -44,7 +43,6 @@ impl Transaction {
             }
             let searches = searches.iter().map(|(change, search)| change.found(search));
             let _ = join(ahead.read_for_batch(), join_all(searches)).await;
-            self.txn.has_met(Conflict::Busy); // the statement waits again
         })
     }
 }
@@ -79,7 +77,7 @@ impl<'c> Change<'c> {
                 let run = search.start(self.context(false), Vec::new()).await.ok()?;
                 run.only_key().await.into_iter().for_each(|key| ahead.search(table, key, need));
             }
-            None if search.plan.can_run_ahead() && !self.txn.is_of_port() => {
+            None if search.plan.can_run_ahead() && !self.txn.has_arbiter() => {
                 searches.push((self, search));
             }
             _ => {}

@@ -2,6 +2,7 @@
 
 use super::timeout::{Timer, cancelling};
 use super::{KeepAlive, Session, State, failed, state_error};
+use crate::execute::isolation::{IsolationRequest, Level};
 use crate::parser::TransactionKind;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
@@ -13,8 +14,8 @@ use tables::Error;
 use tables::Result;
 use tables::catalog::Catalog;
 use truetime::Timestamp;
-use txn::client::Retryable;
 use txn::client::TimestampBound;
+use txn::client::{Begin, Retryable};
 
 impl Session {
     /// Starts the transaction that `BEGIN` has announced.
@@ -25,14 +26,9 @@ impl Session {
                 self.state = State::ReadOnly(Box::new(transaction));
             }
             State::Begun(wanted) => {
-                let transaction = self.database.begin_transaction(self.age.take()).await?;
-                if wanted.is_repeatable_read == Some(true) && self.connection.is_some() {
-                    transaction.ask_for_eager_snapshot();
-                } else if wanted.is_repeatable_read == Some(true) {
-                    transaction.ask_for_repeatable_read();
-                } else if wanted.is_read_committed && self.connection.is_some() {
-                    transaction.txn.isolate_statements();
-                }
+                let begin = self.begin_at(wanted.level.unwrap_or_default()).await?;
+                let transaction =
+                    self.database.begin_as(Begin { age: self.age.take(), ..begin }).await?;
                 let keep_alive = KeepAlive::start(transaction.txn.clone());
                 self.state = State::ReadWrite(Box::new(transaction), keep_alive);
             }
@@ -41,9 +37,27 @@ impl Session {
         if let (State::ReadWrite(transaction, _), Some(connection)) =
             (&self.state, &self.connection)
         {
-            connection.equip(&transaction.txn);
+            connection.limit_waits(&transaction.txn);
         }
         Ok(())
+    }
+
+    /// How a transaction of this session begins if it asks for `level`.
+    pub(super) async fn begin_at(&self, level: Level) -> Result<Begin> {
+        Ok(match &self.connection {
+            Some(connection) => {
+                connection.begin(self.database.granted(IsolationRequest::Port(level)).await?)
+            }
+            None => self.database.granted(IsolationRequest::Session(level)).await?.into(),
+        })
+    }
+
+    /// The level of a statement that is a transaction by itself.
+    pub(super) fn level_alone(&self) -> Level {
+        match &self.connection {
+            Some(connection) if connection.is_read_committed() => Level::ReadCommitted,
+            _ => Level::Serializable,
+        }
     }
 
     /// The catalog of the next query, if that reads at a timestamp before `since` (R6).
@@ -140,8 +154,7 @@ impl Session {
         match &mut self.state {
             State::Begun(known) => {
                 known.kind = wanted.kind.or(known.kind);
-                known.is_read_committed = wanted.is_read_committed;
-                known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
+                known.level = wanted.level.or(known.level);
                 Ok(ResultSet::done(Command::Set))
             }
             State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")

@@ -6,17 +6,16 @@
 use super::timeout::{repeated_victim, within};
 use super::{KeepAlive, Session};
 use crate::execute::transaction::ddl_locks::{Held, await_turn, try_turn};
-use crate::execute::transaction::explained;
 use crate::postgres::State;
 use crate::sessions::Outranking;
+use proto::operation::Manner;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
 use tables::catalog::Catalog;
 use tables::migration::Survey;
-use tables::postgres::SqlState;
-use txn::client::{ReadWrite, Retryable};
+use txn::client::{Begin, ReadWrite, Retryable, Waiting};
 
 /// How long `CONCURRENTLY` first stands in a queue.
 const FIRST_TRY: Duration = Duration::from_millis(100);
@@ -78,12 +77,12 @@ impl Session {
         wanted: Wanted<'_>,
         patience: &mut Option<Duration>,
     ) -> Result<Option<TableLocks>> {
-        let (database, txn) = (&self.database, self.database.client.begin()?);
-        let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()), None)).into());
         let own_limit = patience.filter(|own| connection.lock_timeout().is_none_or(|of| *own < of));
-        connection.watch(&txn);
-        txn.be_patient();
-        txn.limit_waits(own_limit.or(connection.lock_timeout()));
+        let limit = own_limit.or(connection.lock_timeout());
+        let waiting = Waiting { manner: Manner::Patient, limit, ..connection.waiting() };
+        let database = &self.database;
+        let txn = database.client.begin_as(Begin { waiting, ..Begin::default() })?;
+        let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()), None)).into());
         let mut held = Held::default();
         loop {
             let Some(mut survey) = wanted(&database.schema.newest().await) else {
@@ -92,12 +91,10 @@ impl Session {
             if has_fault(crate::plants::ONLINE_UNLOCKED) {
                 survey.locks.clear();
             }
-            match held.complete(&txn, &survey).await.map_err(|error| explained(&txn, error)) {
+            match held.complete(&txn, &survey).await {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(error)
-                    if own_limit.is_some() && error.state() == SqlState::LockNotAvailable =>
-                {
+                Err(error) if own_limit.is_some() && error.is_busy() => {
                     let blockers = connection.blockers_of(txn.id()).await;
                     locks.release();
                     *patience = own_limit.map(|limit| limit.saturating_mul(2));

@@ -80,11 +80,10 @@ impl Session {
         }
         // If the caller leaves, the end of this session rolls the transaction back.
         let mut own = Session { connection: self.connection.clone(), ..self.successor() };
-        let is_read_committed =
-            self.connection.as_ref().is_some_and(|connection| connection.is_read_committed());
+        let level = Some(self.level_alone());
         let mut aborts = 0;
         loop {
-            own.begin(Characteristics { is_read_committed, ..Characteristics::default() })?;
+            own.begin(Characteristics { level, ..Characteristics::default() })?;
             let attempt = async {
                 let result = own.add_to_draft(&timer, parsed, params).await?;
                 own.commit_until(timer.clone()).await.map(|_| result)

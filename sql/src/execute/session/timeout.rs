@@ -6,7 +6,7 @@
 
 use super::Session;
 use crate::execute::show;
-use crate::execute::transaction::{Transaction, deadlock};
+use crate::execute::transaction::Transaction;
 use crate::parser::session::duration_text;
 use crate::parser::timeout::NAME;
 use crate::postgres::{Interrupt, State};
@@ -16,6 +16,7 @@ use crate::query::result::ResultSet;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Shared, select};
 use parking_lot::Mutex;
+use proto::Conflict;
 use proto::request::Receipt;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -134,15 +135,12 @@ impl Session {
             let committing = &Mutex::new(None);
             let counts =
                 &connection.map(|connection| connection.advisory.counts()).unwrap_or_default();
-            let run = self.database.run(|txn| {
+            let begin = self.begin_at(self.level_alone()).await?;
+            let run = self.database.run_as(begin, None, |txn| {
                 Box::pin(async move {
                     let attempt = txn.txn.clone();
                     if let Some(connection) = connection {
                         connection.advisory.restore(counts).await;
-                        connection.equip(&attempt);
-                        if connection.is_read_committed() {
-                            attempt.isolate_statements();
-                        }
                     }
                     let result = within(timer, work(txn)).await;
                     let result = result.map_err(|error| repeated_victim(error, connection));
@@ -168,7 +166,7 @@ impl Session {
 /// A statement that is a transaction by itself runs again after a deadlock, unless that would return.
 pub(crate) fn repeated_victim(error: Error, connection: Option<&State>) -> Error {
     match connection.filter(|_| error.state() == SqlState::DeadlockDetected) {
-        Some(connection) => deadlock(!connection.advisory.has_any()),
+        Some(connection) => Conflict::Deadlock { aborts: !connection.advisory.has_any() }.into(),
         None => error,
     }
 }

@@ -7,12 +7,13 @@
 //! ```
 //! So a statement that waits for the turn holds up no writer, whom the turn's holder may wait for.
 
-use super::{Transaction, explained};
+use super::Transaction;
 use crate::execute::Database;
 use crate::postgres::State;
 use crate::query::parsed::Parsed;
 use language::postgres::ddl;
 use language::postgres::parse::Ddl;
+use proto::Conflict;
 use proto::locking::TableMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use tables::lease::Schema;
 use tables::migration::{Migration, Survey};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use txn::client::{Conflict, Mark, ReadWrite};
+use txn::client::{Begin, Mark, ReadWrite};
 
 /// What a statement needs.
 pub(crate) enum Needs {
@@ -147,7 +148,7 @@ impl Held {
 pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
     let trying = txn.clone().without_waiting();
     match schema.take_turn(&trying).await {
-        Err(_) if txn.has_met(Conflict::Busy) => Ok(false),
+        Err(error) if error.is_busy() => Ok(false),
         taken => taken.map(|()| true),
     }
 }
@@ -162,15 +163,15 @@ async fn await_turn_with(database: &Database, connection: &State, has_locks: boo
     let was_victim = &AtomicBool::new(false);
     let wait = |txn: ReadWrite| async move {
         if was_victim.load(Relaxed) && (has_locks || connection.advisory.has_any()) {
-            return Err(super::deadlock(false));
+            return Err(Conflict::Deadlock { aborts: false }.into());
         }
-        connection.watch(&txn);
-        let taken = database.schema.take_turn(&txn).await.map_err(|error| explained(&txn, error));
+        let taken = database.schema.take_turn(&txn).await;
         let is_victim = |error: &Error| error.state() == SqlState::DeadlockDetected;
         was_victim.store(taken.as_ref().is_err_and(is_victim), Relaxed);
         taken
     };
-    database.client.run(wait).await.map(drop)
+    let begin = Begin { waiting: connection.waiting(), ..Begin::default() };
+    database.client.run_as(begin, wait).await.map(drop)
 }
 
 impl Transaction {
@@ -219,7 +220,7 @@ impl Transaction {
     /// Frees the locks since a savepoint (G48). At SERIALIZABLE, the application has seen rows that only
     /// the locks keep as they were. It frees only counters, for which its own `nextval` would wait.
     pub(crate) async fn free_since(&self, mark: Mark) -> Result<()> {
-        if self.txn.is_eager() {
+        if self.txn.isolation().locks_writes_at_once() {
             self.txn.free_since(mark).await?;
         } else if self.pins.has_defined.load(Relaxed) {
             let counters = Migration::counter_keys(&self.pins.begun.schema().last());

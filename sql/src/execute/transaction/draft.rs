@@ -1,7 +1,7 @@
 //! Runs DDL as a part of a transaction, in both dialects (G27, G29).
 
 use super::ddl_locks::{Needs, needs_in};
-use super::{Transaction, Undo, Writes, explained};
+use super::{Transaction, Undo, Writes};
 use crate::execute::session::create_as::{creation, for_rows};
 use crate::parser::{Ast, CreateTableAs, Creation, Name, SchemaCommand};
 use crate::query::parsed::Parsed;
@@ -208,7 +208,7 @@ impl Transaction {
             lasting.into_iter().for_each(|(temporary, tables)| temporary.keep(tables));
             Ok(receipt)
         };
-        let committed = commit.await.map_err(|error| explained(&txn, error));
+        let committed = commit.await;
         if !txn.has_ended() {
             txn.rollback().await;
         }

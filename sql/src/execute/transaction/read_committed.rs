@@ -3,8 +3,8 @@
 use super::{Transaction, Undo};
 use crate::query::parsed::Parsed;
 use crate::{Params, ResultSet};
+use proto::Conflict;
 use tables::{Error, ErrorKind, Result};
-use txn::client::Conflict;
 
 /// Each run keeps its locks, so only ever new rows can make a statement run this often.
 const RUNS_MAX: usize = 1_000;
@@ -36,8 +36,8 @@ impl Transaction {
                 pin.schema().client().passed(pin.catalog().since).await?;
                 continue;
             }
-            let hurried =
-                (parsed.is_dml() && !parsed.has_steps()).then(|| self.txn.hurry()).flatten();
+            let is_change = parsed.is_dml() && !parsed.has_steps();
+            let short_waits = if is_change { self.txn.shorten_waits() } else { None };
             let undo = Undo::new(&self.txn);
             let _newest = (!parsed.has_steps()).then(|| self.txn.allow_newest());
             let result = match self.run_under(pin.catalog(), parsed, params).await {
@@ -46,15 +46,19 @@ impl Transaction {
                 }
                 other => other,
             };
-            if let Some(hurried) = hurried.filter(|of| result.is_err() && of.has_waited()) {
+            if let Some(waits) = short_waits
+                && result.is_err()
+                && waits.has_timed_out()
+            {
                 drop(undo);
-                Box::pin(hurried.make_way()).await?;
+                Box::pin(waits.free_locks()).await?;
+                continue;
+            }
+            if result.as_ref().is_err_and(|error| error.conflict() == Some(&Conflict::Outdated)) {
                 continue;
             }
             // The statement may have waited for the locks of a migration.
-            if result.is_err() && self.txn.has_met(Conflict::Outdated)
-                || locks && pin.check().await.is_err()
-            {
+            if locks && pin.check().await.is_err() {
                 continue;
             }
             match result {

@@ -84,10 +84,10 @@ impl Transaction {
     /// Below SERIALIZABLE, a deletion would miss the rows that others are inserting.
     async fn lock_whole(&self, tables: &[&Arc<Table>]) -> Result<()> {
         self.check_emptying(tables).await?;
-        for table in tables.iter().rev().filter(|_| self.txn.is_of_port()) {
+        for table in tables.iter().rev().filter(|_| self.txn.has_arbiter()) {
             let mode = TableMode::AccessExclusive;
             self.lock_table(table.name(), mode, true).await?;
-            if self.txn.is_eager() && !self.txn.is_read_committed() {
+            if self.txn.isolation().keeps_first_catalog() {
                 self.txn.freeze_table(&table.range(), table.path().id(), mode).await?;
             }
         }

@@ -5,13 +5,13 @@ use crate::postgres::State;
 use crate::sessions::waits::Look;
 use engine::Host;
 use futures::future::join_all;
+use proto::Conflict;
 use scalar::{Datum, IfLocked, Request, Type};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::catalog::Object;
 use tables::catalog::claims::RowLock;
 use tables::read::Reader;
 use tables::{Error, ErrorKind, Result};
-use txn::client::Conflict;
 
 impl Transactional {
     pub(super) async fn answer_all(
@@ -134,7 +134,7 @@ impl Transactional {
         let locking = txn.claiming(need).as_of(0);
         let locking = if if_locked == IfLocked::Wait { locking } else { locking.without_waiting() };
         match locking.get_many(&keys, need.claim.mode()).await {
-            Err(_) if if_locked == IfLocked::Skip && txn.has_met(Conflict::Busy) => {
+            Err(proto::Error::Conflict(Conflict::Busy)) if if_locked == IfLocked::Skip => {
                 self.skipped.lock().extend(keys);
                 Ok(false)
             }

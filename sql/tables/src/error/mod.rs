@@ -7,6 +7,7 @@ mod state;
 pub use code::{Code, GrpcCode, Request};
 pub use state::SqlState;
 
+use proto::Conflict;
 use std::fmt;
 use txn::client::Retryable;
 
@@ -109,6 +110,7 @@ struct Details {
     state: Option<SqlState>,
     /// The values of the key that a row violates.
     key: Option<String>,
+    conflict: Option<Conflict>,
 }
 
 /// What an error is about, where the Cloud Spanner API has a text of its own for it.
@@ -221,6 +223,7 @@ impl Error {
             subject: None,
             state: None,
             key: None,
+            conflict: None,
         }))
     }
 
@@ -284,6 +287,21 @@ impl Error {
     pub fn with_state(mut self, state: SqlState) -> Error {
         self.0.state = Some(state);
         self
+    }
+
+    pub(crate) fn with_conflict(mut self, conflict: Conflict) -> Error {
+        self.0.conflict = Some(conflict);
+        self
+    }
+
+    /// How another transaction has caused the error, if one has.
+    pub fn conflict(&self) -> Option<&Conflict> {
+        self.0.conflict.as_ref()
+    }
+
+    /// Whether a lock was not free in time.
+    pub fn is_busy(&self) -> bool {
+        self.0.conflict == Some(Conflict::Busy)
     }
 
     /// The SQLSTATE.

@@ -20,12 +20,13 @@ use crate::vectors::training::{Sample, better_centroid, centroids, leaves_for, l
 use crate::vectors::{Clustered, Section, flag_value, has_flag, number_value};
 use futures::future::BoxFuture;
 use proto::claim::{Columns, Need};
+use proto::operation::Manner;
 use proto::request::LockMode;
 use proto::{Key, KeyRange, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use txn::client::{Conflict, ReadWrite, Snapshot, TimestampBound, TransactionOptions};
+use txn::client::{Begin, ReadWrite, Snapshot, TimestampBound, TransactionOptions, Waiting};
 
 /// How long a step queues for a lock.
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -338,8 +339,6 @@ impl<'j> Balance<'j> {
     ) -> Result<bool> {
         let later = || Error::new(ErrorKind::Aborted, "the step is left for later");
         let attempt = |txn: ReadWrite| async move {
-            txn.be_sparing();
-            txn.limit_waits(Some(WAIT_MAX));
             let pin = self.schema.enter().await?;
             let is_same = |index: &TableIndex| {
                 index.path().id() == self.index.path().id() && index.definition().is_written()
@@ -351,12 +350,13 @@ impl<'j> Balance<'j> {
                 .ok_or_else(later)?;
             match work(txn.clone()).await {
                 Ok(true) => pin.bind(&txn).await,
-                Err(error) if !txn.has_met(Conflict::Busy) => Err(error),
+                Err(error) if !error.is_busy() => Err(error),
                 _ => Err(later()),
             }
         };
         let options = TransactionOptions { retries_max: Some(0), ..TransactionOptions::default() };
-        match self.schema.client().run_with(options, attempt).await {
+        let waiting = Waiting { manner: Manner::Sparing, limit: Some(WAIT_MAX), arbiter: None };
+        match self.schema.client().run_as(Begin { waiting, ..options.into() }, attempt).await {
             Err(error) if error.kind() == ErrorKind::Aborted => Ok(false),
             result => result.map(|_| true),
         }

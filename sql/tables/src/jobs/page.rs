@@ -4,10 +4,11 @@
 //! which close fewer cycles.
 
 use crate::catalog::Dialect;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::lease::Schema;
+use proto::operation::Manner;
 use std::time::Duration;
-use txn::client::{Conflict, ReadWrite};
+use txn::client::{Begin, ReadWrite, Waiting};
 
 const WAIT_MAX: Duration = Duration::from_millis(500);
 /// A page that has waited in vain becomes so many.
@@ -22,43 +23,24 @@ pub(super) async fn commit<'i, T, F>(
 where
     F: Future<Output = Result<u64>>,
 {
-    let (spares, write) = (schema.last().dialect == Dialect::Postgres, &write);
+    let (mut begin, write) = (Begin::default(), &write);
+    if schema.last().dialect == Dialect::Postgres {
+        begin.waiting = Waiting { manner: Manner::Sparing, limit: Some(WAIT_MAX), arbiter: None };
+    }
     let (mut open, mut sum) = (vec![items], 0);
     while let Some(part) = open.pop() {
         let attempt = |txn: ReadWrite| async move {
-            if spares {
-                txn.be_sparing();
-                txn.limit_waits(Some(WAIT_MAX));
-            }
             let written = write(txn.clone(), part).await;
             txn.limit_waits(None);
-            written.map_err(|error| Failure { is_busy: txn.has_met(Conflict::Busy), error })
+            written
         };
-        match schema.client().run(attempt).await {
+        match schema.client().run_as(begin.clone(), attempt).await {
             Ok((count, _)) => sum += count,
-            Err(Failure { is_busy: true, .. }) => {
+            Err(error) if error.is_busy() => {
                 open.extend(part.chunks(part.len().div_ceil(PARTS).max(1)).rev())
             }
-            Err(Failure { error, .. }) => return Err(error),
+            Err(error) => return Err(error),
         }
     }
     Ok(sum)
-}
-
-struct Failure {
-    error: Error,
-    /// Whether a lock was not free in time.
-    is_busy: bool,
-}
-
-impl From<proto::Error> for Failure {
-    fn from(error: proto::Error) -> Failure {
-        Failure { error: error.into(), is_busy: false }
-    }
-}
-
-impl txn::client::Retryable for Failure {
-    fn is_aborted(&self) -> bool {
-        self.error.is_aborted()
-    }
 }

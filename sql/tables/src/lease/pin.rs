@@ -85,14 +85,16 @@ impl SchemaPin {
     /// # Errors
     /// The same as for `check`.
     pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
-        let keeps_pin =
-            txn.is_eager() && !txn.is_read_committed() && txn.snapshot_timestamp().is_some();
+        let keeps_pin = txn.isolation().keeps_first_catalog() && txn.snapshot_timestamp().is_some();
         match self.check().await {
             checked if self.catalog.is_draft() => checked.map(|()| None),
             Ok(()) if keeps_pin => Ok(None),
             Err(error) if keeps_pin => Box::pin(self.successor(txn, error)).await.map(|_| None),
             // Its next check must know all tables that it may write.
-            Ok(()) if txn.is_eager() && self.catalog.since < self.schema.last().since => {
+            Ok(())
+                if txn.isolation().locks_writes_at_once()
+                    && self.catalog.since < self.schema.last().since =>
+            {
                 let next = Box::pin(self.successor(txn, changed())).await?;
                 Ok(Some(next).filter(|next| next.catalog.since > self.catalog.since))
             }
@@ -103,7 +105,8 @@ impl SchemaPin {
 
     async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
         // A snapshot from before a `TRUNCATE` has no rows under the new keys.
-        let has_snapshot = txn.snapshot_timestamp().is_some() && !txn.is_eager();
+        let has_snapshot =
+            txn.snapshot_timestamp().is_some() && !txn.isolation().locks_writes_at_once();
         if error.kind() != ErrorKind::Aborted || has_snapshot || self.catalog.is_draft() {
             return Err(error);
         }
@@ -114,7 +117,7 @@ impl SchemaPin {
 
     /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
     fn unused_keys(&self, later: &Catalog, txn: &ReadWrite) -> Option<Vec<u32>> {
-        if txn.is_eager() {
+        if txn.isolation().locks_writes_at_once() {
             // A lock protects the same rows as long as the table has its name and its keys.
             let is_same = |old: &Table| {
                 later
@@ -393,6 +396,9 @@ impl SchemaHook for SchemaPin {
 }
 
 pub(super) fn of_kernel(error: Error) -> proto::Error {
+    if let Some(conflict) = error.conflict() {
+        return conflict.clone().into();
+    }
     let message = error.message().to_owned();
     match error.kind() {
         // The unknown outcome is a helper's. The transaction itself has not begun to commit.

@@ -129,7 +129,7 @@ impl Migration {
             draft.check_writable()?;
             let is_preparing = draft.only_prerequisites();
             let (touched, rewritten) = (draft.touched(), draft.rewritten.take());
-            if txn.is_of_port() {
+            if txn.has_arbiter() {
                 let mut survey = Survey::default();
                 survey.add_locks(self.base.timeline.last(), &draft, change);
                 self.lock(txn, survey).await?;
@@ -242,7 +242,7 @@ impl Migration {
             if let Some(table) = self.base.timeline.last().by_id(id)
                 && self.frozen.insert(id)
             {
-                if txn.is_of_port() {
+                if txn.has_arbiter() {
                     txn.freeze_table(&table.range(), table.path().id(), TableMode::Share).await?;
                 } else {
                     txn.freeze_unchanged(&table.range()).await?;
@@ -269,7 +269,7 @@ impl Migration {
         for id in
             changes.objects.keys().filter(|id| changes.resets_counter(**id) && is_sequence(**id))
         {
-            if txn.is_of_port() {
+            if txn.has_arbiter() {
                 txn.get_many(&[counter_key(schema.prefix(), *id)], LockMode::Exclusive).await?;
                 schema.blocks().forget(*id);
             }

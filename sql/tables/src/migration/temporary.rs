@@ -42,7 +42,8 @@ impl Migration {
     /// # Errors
     /// `Aborted` if they do not fit into it.
     pub async fn followed(&self, pin: &SchemaPin, txn: &ReadWrite) -> Result<Option<Migration>> {
-        let keeps_catalog = txn.snapshot_timestamp().is_some() && !txn.is_read_committed();
+        let keeps_catalog =
+            txn.snapshot_timestamp().is_some() && !txn.isolation().is_read_committed();
         if keeps_catalog || pin.schema().last().since <= self.base.timeline.last().since {
             return Ok(None);
         }

@@ -130,7 +130,9 @@ impl<'t> Ahead<'t> {
         self.parent(table, key);
         self.row(table, key.clone(), is_read.then_some(Columns::ALL));
         // An eager transaction locks each entry before the statement ends (G23).
-        let is_locked = |index: &&TableIndex| index.definition().unique || self.txn.is_eager();
+        let is_locked = |index: &&TableIndex| {
+            index.definition().unique || self.txn.isolation().locks_writes_at_once()
+        };
         for index in table.indexes().iter().filter(|index| index.is_public()).filter(is_locked) {
             if index.path().parts().iter().copied().all(is_known) {
                 let entries = index.entries(table.columns(), &table.as_stored(row));
@@ -153,7 +155,7 @@ impl<'t> Ahead<'t> {
             {
                 let is_of_row = path == to.path().id();
                 let may_wait = table.definition().conduct(constraint).deferral != NotDeferrable;
-                match (self.txn.is_of_port(), self.txn.is_eager()) {
+                match (self.txn.has_arbiter(), self.txn.isolation().locks_writes_at_once()) {
                     // Such a reference locks later, or its row first (G47).
                     (_, true) if may_wait || !is_of_row => {}
                     (true, _) if is_of_row => {
@@ -223,9 +225,9 @@ impl<'t> Ahead<'t> {
     /// Returns the searched keys that have no row.
     async fn read_together(&self, keys: &[(&Key, Need)]) -> Result<Vec<Key>, proto::Error> {
         let mut by_need: BTreeMap<(Claim, bool, bool), Vec<Key>> = BTreeMap::new();
-        let is_eager = self.txn.is_eager();
+        let locks_at_once = self.txn.isolation().locks_writes_at_once();
         for &(key, need) in keys {
-            let is_new = is_eager && is_writer(&need) && !self.searched.contains(key);
+            let is_new = locks_at_once && is_writer(&need) && !self.searched.contains(key);
             by_need.entry((need.claim, need.is_change, is_new)).or_default().push(key.clone());
         }
         let read = |((claim, is_change, is_new), keys)| async move {
@@ -245,7 +247,10 @@ fn is_writer(need: &Need) -> bool {
 pub(super) fn has_further_checks(txn: &ReadWrite, catalog: &Catalog, table: &Table) -> bool {
     catalog.parent(table).is_some()
         || !table.definition().foreign_keys.is_empty()
-        || table.indexes().iter().any(|index| index.definition().unique || txn.is_eager())
+        || table
+            .indexes()
+            .iter()
+            .any(|index| index.definition().unique || txn.isolation().locks_writes_at_once())
 }
 
 /// Returns a row with these values if they are valid, and its key if they include all of that.

@@ -197,7 +197,7 @@ impl Entries {
 
     /// Two changes of a row would otherwise deadlock, one with the row and one with its entry (G47).
     async fn lock_rows(&self, txn: &ReadWrite) -> Result<()> {
-        if self.has_old_row && txn.is_eager() {
+        if self.has_old_row && txn.isolation().locks_writes_at_once() {
             Box::pin(txn.verify_writes()).await?;
         }
         Ok(())

@@ -308,7 +308,7 @@ impl References {
         if self.needed.is_empty() {
             return Ok(());
         }
-        let deferred = self.deferred.as_deref().filter(|_| txn.is_eager());
+        let deferred = self.deferred.as_deref().filter(|_| txn.isolation().locks_writes_at_once());
         let needed = self
             .needed
             .into_values()
@@ -341,7 +341,8 @@ impl References {
         txn: &ReadWrite,
         gone: &Released,
     ) -> Result<()> {
-        let later = deferred.filter(|_| txn.is_eager() && gone.action == Action::NoAction);
+        let later = deferred
+            .filter(|_| txn.isolation().locks_writes_at_once() && gone.action == Action::NoAction);
         if later.is_some_and(|later| later.takes(&gone.from, gone.constraint, &gone.values, false))
         {
             return Ok(());
@@ -364,7 +365,7 @@ async fn read_needed(
     (to, path): (&Table, u32),
     keys: Vec<Key>,
 ) -> Result<Vec<Option<proto::Value>>> {
-    if txn.is_of_port() && !has_fault(plants::REFERENCE_UNLOCKED) {
+    if txn.has_arbiter() && !has_fault(plants::REFERENCE_UNLOCKED) {
         return Box::pin(share_keys(txn, to, path, &keys)).await;
     }
     let reader = txn.claiming(Claim::reader(path, Columns::NONE));

@@ -691,7 +691,7 @@ impl<'t> Writer<'t> {
             updates.push(old.is_some());
         }
         let mut changed = old.map_or(Columns::ALL, |old| table.columns_changed(old, new));
-        if changed == Columns::NONE && self.txn.is_eager() {
+        if changed == Columns::NONE && self.txn.isolation().locks_writes_at_once() {
             changed = table.columns_to_update(changed); // it still locks the row (G47)
         }
         stamped::put(self.txn, table, table.path(), key, table.encode_row(new)?, changed);

@@ -213,7 +213,7 @@ fn a_deadline_ends_reads_commits_and_attempts() {
             let key = key.clone();
             async move { txn.get(&key).await }
         };
-        client.run_with(within(100 * MS), work).await
+        client.run_as(within(100 * MS).into(), work).await
     });
     assert!(run.as_ref().is_err_and(late), "{run:?}");
     assert!(tried.load(Ordering::Relaxed) > 2, "too few attempts");
@@ -233,7 +233,7 @@ fn a_closure_that_never_ends_is_dropped_at_the_deadline() {
                 std::future::pending::<Result<(), Error>>().await
             }
         };
-        client.run_with(within(100 * MS), work).await
+        client.run_as(within(100 * MS).into(), work).await
     });
     assert!(matches!(run, Err(Error::DeadlineExceeded(_))), "{run:?}");
     assert!(world.now_us() - before_us < 101_000, "{} µs", world.now_us() - before_us);
@@ -306,7 +306,7 @@ fn attempts_can_be_counted() {
             count.fetch_add(1, Ordering::Relaxed);
             async { Err(Error::aborted("says the test")) }
         };
-        let run = client.run_with(options, work).await;
+        let run = client.run_as(options.into(), work).await;
         assert!(ages.windows(2).all(|two| two[0].0 == two[1].0), "X2: the age is kept");
         assert!(ages.windows(2).all(|two| two[0].1 != two[1].1), "each attempt has its own id");
         run
@@ -344,7 +344,7 @@ fn a_slow_closure_keeps_its_locks() {
                 }
             };
             let options = TransactionOptions { retries_max: Some(0), ..Default::default() };
-            client.run_with(options, work).await.map(|(taken, _)| taken)
+            client.run_as(options.into(), work).await.map(|(taken, _)| taken)
         });
         if slow {
             assert_eq!(done, Ok(false), "the locks were lost");

@@ -1,7 +1,7 @@
 //! Tests a statement at READ COMMITTED that runs again, because its row has changed (G22).
 
 use super::world::World;
-use crate::client::{Client, Conflict, ReadWrite};
+use crate::client::{Client, ReadWrite};
 use proto::operation::Operation;
 use proto::{Error, Key, Value};
 
@@ -25,11 +25,10 @@ fn the_second_run_sends_no_request_for_the_changed_row() {
     let (client, key, seen) = (world.client(1), world.key(1, 0), world.clone());
     world.run(async move {
         put(&client, &key, "old").await;
-        let txn = client.begin().expect("begins");
-        txn.isolate_statements();
+        let txn = client.begin_as(crate::client::Isolation::ReadCommitted.into()).expect("begins");
         txn.begin_statement(false).await.expect("a snapshot");
         put(&client, &key, "new").await;
-        assert!(append(&txn, &key).await.is_err() && txn.has_met(Conflict::Outdated));
+        assert_eq!(append(&txn, &key).await, Err(proto::Conflict::Outdated.into()));
         seen.arrivals();
 
         txn.begin_statement(true).await.expect("a snapshot");

@@ -1,5 +1,6 @@
 //! Parses statements about transactions, staleness and variables.
 
+use crate::syntax::session::Level;
 pub use crate::syntax::session::{Characteristics, TransactionKind, Variable};
 
 use super::ddl::eat;
@@ -48,25 +49,25 @@ fn characteristics(parser: &mut Parser<'_>) -> Characteristics {
             && let Some(kind) = kind(parser)
         {
             found.kind = Some(kind);
-        } else if found.is_repeatable_read.is_none()
-            && let Some(level) = is_repeatable_read(parser)
+        } else if found.level.is_none()
+            && let Some(level) = level(parser)
         {
-            found.is_repeatable_read = Some(level);
+            found.level = Some(level);
         } else {
             return found;
         }
-        if found.kind.is_none() || found.is_repeatable_read.is_none() {
+        if found.kind.is_none() || found.level.is_none() {
             let _ = parser.consume_token(&Token::Comma);
         }
     }
 }
 
-fn is_repeatable_read(parser: &mut Parser<'_>) -> Option<bool> {
+fn level(parser: &mut Parser<'_>) -> Option<Level> {
     use Keyword::{ISOLATION, LEVEL, READ, REPEATABLE, SERIALIZABLE};
     if parser.parse_keywords(&[ISOLATION, LEVEL, REPEATABLE, READ]) {
-        return Some(true);
+        return Some(Level::RepeatableRead);
     }
-    parser.parse_keywords(&[ISOLATION, LEVEL, SERIALIZABLE]).then_some(false)
+    parser.parse_keywords(&[ISOLATION, LEVEL, SERIALIZABLE]).then_some(Level::Serializable)
 }
 
 fn kind(parser: &mut Parser<'_>) -> Option<TransactionKind> {

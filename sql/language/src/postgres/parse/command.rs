@@ -4,6 +4,7 @@
 
 use super::{Ddl, Kind, Parser, TypeName, command};
 use crate::syntax::dml::Name;
+use crate::syntax::session::Level;
 use crate::syntax::session::{Characteristics, TransactionKind};
 use crate::syntax::{Ast, SchemaCommand, SessionCommand};
 use proto::locking::TableMode;
@@ -238,12 +239,13 @@ impl Parser<'_> {
         let mut modes = Characteristics::default();
         loop {
             if self.eat("isolation level") {
-                modes.is_repeatable_read = Some(self.eat("repeatable read"));
-                modes.is_read_committed =
-                    self.eat("read committed") || self.eat("read uncommitted");
-                if modes.is_repeatable_read == Some(false) && !modes.is_read_committed {
-                    self.expect("serializable")?;
-                }
+                modes.level = Some(if self.eat("repeatable read") {
+                    Level::RepeatableRead
+                } else if self.eat("read committed") || self.eat("read uncommitted") {
+                    Level::ReadCommitted
+                } else {
+                    self.expect("serializable").map(|()| Level::Serializable)?
+                });
             } else if self.eat("read") {
                 modes.kind = Some(if self.eat("only") {
                     TransactionKind::ReadOnly
