@@ -92,7 +92,7 @@ impl<'c> Change<'c> {
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
         let Transaction { engine, caller, txn, deferred, .. } = transaction;
-        parsed.connection().inspect(|connection| connection.note_writer(txn));
+        parsed.rules().note_writer(txn);
         let before = txn.as_of(txn.visible_writes()).viewing();
         let held = engine.memory.share();
         Change {

@@ -29,6 +29,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use tables::Result;
 use tables::read::Reader;
 use tables::{Error, ErrorKind};
+use txn::client::Isolation;
 use txn::client::TimestampBound;
 
 /// The number of matching rows per range.
@@ -126,12 +127,16 @@ impl Database {
                         hint,
                     ));
                 }
-                let run = self.run_as(begin_for(parsed), None, |txn| async move {
-                    if is_excluded {
-                        txn.exclude_from_change_streams();
-                    }
-                    txn.run_any(parsed, params).await
-                });
+                let run = self.run_as(
+                    parsed.rules().begin(Isolation::Serializable),
+                    None,
+                    |txn| async move {
+                        if is_excluded {
+                            txn.exclude_from_change_streams();
+                        }
+                        txn.run_any(parsed, params).await
+                    },
+                );
                 return run.await.map(|(result, _)| result.affected.unwrap_or(0));
             }
             Partitioned { database: self, parsed, params, table, alias, filter, is_excluded }
@@ -197,20 +202,24 @@ impl Partitioned<'_> {
     async fn change(&self, range: KeyRange, may_divide: bool) -> Result<Outcome> {
         let parsed = &self.within(&range);
         let params = self.params;
-        let run = self.database.run_as(begin_for(parsed), None, |txn| async move {
-            if self.is_excluded {
-                txn.exclude_from_change_streams();
-            }
-            txn.inner().keep_whole();
-            let before = txn.inner().savepoint();
-            let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
-            let bytes = txn.inner().written_bytes();
-            if !may_divide || rows <= 1 || bytes <= RANGE_BYTES_MAX {
-                return Ok::<Outcome, Error>(Outcome::Changed(rows));
-            }
-            txn.inner().rollback_to(before);
-            Ok(Outcome::TooLarge((rows as usize / bytes.div_ceil(RANGE_BYTES_MAX)).max(1)))
-        });
+        let run = self.database.run_as(
+            parsed.rules().begin(Isolation::Serializable),
+            None,
+            |txn| async move {
+                if self.is_excluded {
+                    txn.exclude_from_change_streams();
+                }
+                txn.inner().keep_whole();
+                let before = txn.inner().savepoint();
+                let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
+                let bytes = txn.inner().written_bytes();
+                if !may_divide || rows <= 1 || bytes <= RANGE_BYTES_MAX {
+                    return Ok::<Outcome, Error>(Outcome::Changed(rows));
+                }
+                txn.inner().rollback_to(before);
+                Ok(Outcome::TooLarge((rows as usize / bytes.div_ceil(RANGE_BYTES_MAX)).max(1)))
+            },
+        );
         run.await.map(|(outcome, _)| outcome)
     }
 
@@ -261,9 +270,4 @@ impl Partitioned<'_> {
 /// Whether an expression has a subquery that reads a table.
 fn reads_tables(expr: &Expr) -> bool {
     walk::relations(expr, |_| ControlFlow::Break(())).is_break()
-}
-
-/// The transactions of a partitioned change are serializable, and wait as its connection does.
-fn begin_for(parsed: &Parsed) -> txn::client::Begin {
-    parsed.connection().map(|connection| connection.begin(Default::default())).unwrap_or_default()
 }

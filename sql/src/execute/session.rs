@@ -1,11 +1,6 @@
 //! A session runs statements one after the other, inside or outside a transaction.
 //!
-//! ```text
-//!            BEGIN                      COMMIT, ROLLBACK
-//!   Idle ───────────────> Open ────────────────────────────> Idle
-//!                          │ aborted                           ^
-//!                          └─────────> Failed ── ROLLBACK ─────┘
-//! ```
+//! `state.rs` has its state machine, and `rules.rs` all that differs between its interfaces.
 //!
 //! - Outside a transaction, each statement is its own transaction. DML is retried automatically. A
 //!   query reads from one snapshot, chosen according to `READ_ONLY_STALENESS`.
@@ -21,16 +16,18 @@ pub(super) mod create_as;
 mod online;
 pub(crate) mod postgres;
 mod progress;
+pub(crate) mod rules;
 mod savepoints;
 mod schema;
 mod settings;
+pub(crate) mod state;
 mod temporary;
 pub(crate) mod timeout;
 mod universe;
 
 use super::database::Database;
 use super::locate::locate;
-use super::transaction::{ReadOnlyTransaction, Transaction};
+use super::transaction::Transaction;
 use super::{operator, show, users};
 use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Dml};
@@ -41,11 +38,12 @@ use crate::query::result::{Command, ResultSet};
 use batch::Batch;
 use engine::Settings;
 use futures::future::BoxFuture;
-use language::syntax::session::Characteristics;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Age;
 use proto::request::Receipt;
+use rules::{NativeRules, Rules};
 use savepoints::Savepoint;
+use state::{Event, Phase, Work};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
@@ -56,21 +54,6 @@ use txn::client::{MovedRange, ReadWrite, SessionToken, TimestampBound};
 
 /// The keep-alive interval for an open transaction.
 const KEEP_ALIVE: Duration = Duration::from_secs(3);
-
-/// The state of a session's transaction.
-enum State {
-    /// No transaction is open.
-    Idle,
-    /// After `BEGIN`, before the first read or write. `SET TRANSACTION` can still choose the
-    /// kind and the isolation level.
-    Begun(Characteristics),
-    /// A read-write transaction.
-    ReadWrite(Box<Transaction>, KeepAlive),
-    /// A read-only transaction.
-    ReadOnly(Box<ReadOnlyTransaction>),
-    /// The transaction was aborted. Holds the reason.
-    Failed(String),
-}
 
 /// The task that sends a transaction's keep-alives. Dropping this value stops the task.
 struct KeepAlive(AbortHandle);
@@ -95,7 +78,9 @@ pub struct Session {
     database: Arc<Database>,
     /// The role that the session was started with, if any. If it is set, `SET ROLE` is rejected.
     role: Option<Arc<str>>,
-    state: State,
+    rules: Arc<dyn Rules>,
+    phase: Phase,
+    work: Work,
     /// The savepoints of the open transaction, oldest first.
     savepoints: Vec<Savepoint>,
     pub(crate) staleness: TimestampBound,
@@ -109,8 +94,6 @@ pub struct Session {
     batch: Option<Batch>,
     /// The age of the last transaction, if that was aborted. The next one inherits it (X2).
     age: Option<Age>,
-    /// The connection to the PostgreSQL port that the session belongs to.
-    pub(crate) connection: Option<Arc<crate::postgres::State>>,
     /// `STATEMENT_TIMEOUT`.
     timeout: Option<Duration>,
     /// How statements are planned. Only the checker changes this.
@@ -122,10 +105,16 @@ pub type MoveWatcher = Arc<dyn Fn(MovedRange) + Send + Sync>;
 
 impl Session {
     pub(crate) fn new(database: Arc<Database>) -> Session {
+        Session::with_rules(database, Arc::new(NativeRules))
+    }
+
+    pub(crate) fn with_rules(database: Arc<Database>, rules: Arc<dyn Rules>) -> Session {
         Session {
             role: database.role.clone().filter(|_| database.user.is_none()),
             database,
-            state: State::Idle,
+            rules,
+            phase: Phase::Idle,
+            work: Work::None,
             savepoints: Vec::new(),
             staleness: TimestampBound::Strong,
             notices: Vec::new(),
@@ -136,7 +125,6 @@ impl Session {
             job_watcher: None,
             batch: None,
             age: None,
-            connection: None,
             timeout: None,
             settings: Settings::default(),
         }
@@ -164,12 +152,16 @@ impl Session {
 
     /// Whether a transaction is open. A failed transaction counts as open until `ROLLBACK`.
     pub fn in_transaction(&self) -> bool {
-        !matches!(self.state, State::Idle)
+        !matches!(self.phase, Phase::Idle)
     }
 
     /// Whether the open transaction was aborted and is waiting for `ROLLBACK`.
     pub fn is_failed(&self) -> bool {
-        matches!(self.state, State::Failed(_))
+        matches!(self.phase, Phase::Failed | Phase::Aborted { .. })
+    }
+
+    pub(crate) fn phase(&self) -> &Phase {
+        &self.phase
     }
 
     /// The receipt of the session's last commit.
@@ -227,11 +219,12 @@ impl Session {
 
     /// Marks the transaction as failed if it was aborted while its last result was being read.
     pub(crate) fn notice_abort(&mut self) {
-        let State::ReadWrite(transaction, _) = &self.state else { return };
+        let Work::ReadWrite(transaction, _) = &self.work else { return };
         let reason = transaction.aborted.lock().take();
         if let Some(reason) = reason {
             self.age = Some(transaction.age());
-            self.state = State::Failed(reason);
+            self.work = Work::None;
+            self.phase.advance(Event::Abort(Error::new(ErrorKind::Aborted, reason)));
         }
     }
 
@@ -312,8 +305,14 @@ impl Session {
             SessionCommand::Commit => self.commit().await,
             SessionCommand::Rollback => self.rollback().await,
             SessionCommand::Savepoint(name) => Box::pin(self.set_savepoint(name)).await,
-            SessionCommand::RollbackTo(name) => Box::pin(self.roll_back_to(name)).await,
-            SessionCommand::Release(name) => self.release(name),
+            SessionCommand::RollbackTo(name) => {
+                Box::pin(self.roll_back_to(self.savepoint_named(name)?)).await?;
+                Ok(ResultSet::done(Command::Rollback))
+            }
+            SessionCommand::Release(name) => {
+                self.release(self.savepoint_named(name)?);
+                Ok(ResultSet::done(Command::Set))
+            }
             SessionCommand::ResetAll => {
                 self.check_idle()?;
                 if self.role.is_none() {
@@ -368,10 +367,4 @@ impl Session {
 
 fn state_error(message: &str) -> Error {
     Error::new(ErrorKind::TransactionState, message)
-}
-
-fn failed(reason: &str) -> Error {
-    state_error(&format!("the transaction was aborted: {reason}"))
-        .with_state(tables::postgres::SqlState::SerializationFailure)
-        .with_hint("ROLLBACK, then run the whole transaction again")
 }

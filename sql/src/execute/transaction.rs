@@ -384,8 +384,7 @@ impl Transaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        // The drivers of PostgreSQL read its catalog inside their transactions.
-        if self.is_strict() && parsed.connection().is_none() {
+        if self.is_strict() && parsed.rules().checks_strict_reads() {
             self.check_reads(Statement { parsed, catalog, params })?;
         }
         let context = StatementContext {
@@ -443,8 +442,8 @@ impl Transaction {
             Box::pin(self.txn.verify_writes()).await?;
         }
         let (result, of_indexes) = result?;
-        if let Some(connection) = statement.parsed.connection() {
-            connection.rest().await;
+        if let Some(sleep) = statement.parsed.rules().take_sleep() {
+            self.pins.begun.schema().client().pause(sleep).await;
         }
         let counted = self.written.set(self.txn.bytes_in_memory());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;

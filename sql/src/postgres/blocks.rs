@@ -1,17 +1,11 @@
-//! The transactions of a connection (G17).
+//! Translates the transaction blocks of PostgreSQL for the session, which has their state (G17).
 //!
-//! ```text
-//!          not the last statement        BEGIN            an error
-//!   None ─────────────────────▶ Implicit ─────▶ Explicit ─────────▶ Failed
-//!     ▲    the batch ends, or an error │           │ ▲  ROLLBACK TO   │
-//!     └────────────────────────────────┴───────────┘ └────────────────┤
-//!     └───────────────────────── COMMIT, ROLLBACK ────────────────────┘
-//! ```
+//! This file adds what belongs to the connection: warnings, tags, portals, settings and the role.
 
-use super::state::Settings;
 use super::{Client, Connection, Reply, Report, Status};
 use crate::execute::isolation::{IsolationRequest, Level, level_of};
 use crate::execute::session::postgres::in_block;
+use crate::execute::session::state::Phase;
 use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
 use crate::query::parsed::Parsed;
 use language::syntax::session::Characteristics;
@@ -19,56 +13,27 @@ use scalar::postgres::Connection as _;
 use tables::catalog::{Dialect, Switch};
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};
-use txn::client::Retryable;
-
-#[derive(Default)]
-pub(super) struct Block {
-    phase: Phase,
-    /// Whether a statement has read rows, and whether one has written some.
-    has_read: bool,
-    has_written: bool,
-    savepoints: Vec<(String, Settings)>,
-}
-
-impl Block {
-    /// The number of savepoints.
-    pub(super) fn level(&self) -> usize {
-        self.savepoints.len()
-    }
-}
-
-#[derive(Default)]
-enum Phase {
-    #[default]
-    None,
-    Implicit,
-    Explicit,
-    /// With the error, if Meridian has aborted the transaction.
-    Failed(Option<Error>),
-}
 
 impl Connection {
-    /// The state of the transaction.
+    /// The state of the transaction, as the client sees it.
     pub fn status(&self) -> Status {
-        match self.block.phase {
-            Phase::None | Phase::Implicit => Status::Idle,
+        match self.session.phase() {
+            Phase::Idle | Phase::Implicit | Phase::Aborted { is_implicit: true, .. } => {
+                Status::Idle
+            }
             Phase::Explicit => Status::InTransaction,
-            Phase::Failed(_) => Status::Failed,
+            Phase::Failed | Phase::Aborted { .. } => Status::Failed,
         }
     }
 
     /// After an error, refuses all statements that do not end the transaction or a part of it.
     pub(super) fn check_usable(&self, parsed: &Parsed) -> Result<()> {
         use SessionCommand::{Commit, Rollback, RollbackTo};
-        match (&self.block.phase, parsed.statement()) {
-            (_, Ast::Session(Commit | Rollback))
-            | (Phase::Failed(None), Ast::Session(RollbackTo(_))) => Ok(()),
-            // Loops that repeat a transaction look at its last error.
-            (Phase::Failed(Some(abort)), _) => Err(abort.clone()),
-            (Phase::Failed(None), _) => Err(SqlState::InFailedSqlTransaction.error(
-                "current transaction is aborted, commands ignored until end of transaction block",
-            )),
-            _ => Ok(()),
+        match (self.session.phase(), parsed.statement()) {
+            (_, Ast::Session(Commit | Rollback)) | (Phase::Failed, Ast::Session(RollbackTo(_))) => {
+                Ok(())
+            }
+            _ => self.session.check_usable(),
         }
     }
 
@@ -77,11 +42,10 @@ impl Connection {
     pub(super) async fn enter(&mut self, writes: Option<&str>, is_alone: bool) -> Result<()> {
         self.session.staleness = self.state.values().staleness;
         writes.map(|tag| self.check_writable(tag)).transpose()?;
-        if !is_alone && matches!(self.block.phase, Phase::None) {
-            Box::pin(self.begin(Phase::Implicit)).await?;
+        if !is_alone {
+            self.begin_implicit()?;
         }
-        self.block.has_read = true;
-        self.block.has_written |= writes.is_some();
+        self.has_written |= writes.is_some();
         Ok(())
     }
 
@@ -102,7 +66,7 @@ impl Connection {
 
     /// Prepares for a statement that cannot be a part of a transaction. No row is committed early.
     pub(super) async fn leave_transaction(&mut self) -> Result<()> {
-        if self.status() != Status::Idle || self.block.has_written {
+        if self.status() != Status::Idle || self.has_written {
             return Err(in_block());
         }
         // The batch has written no rows. Its settings go on until it ends.
@@ -112,33 +76,35 @@ impl Connection {
             self.has_defined |= has_ddl;
             self.portals.retain(|_, portal| portal.holds);
         }
-        self.block = Block::default();
         self.state.clear_modes();
         Ok(())
     }
 
-    async fn begin(&mut self, phase: Phase) -> Result<()> {
-        if matches!(self.block.phase, Phase::None) {
-            self.block = Block::default();
-            self.session.staleness = self.state.values().staleness;
-            self.session
-                .session_command(&SessionCommand::Begin(Characteristics::default()))
-                .await?;
-            self.block.phase = Phase::Implicit;
-            self.state.transaction_start(self.session.database().engine.ambient.now());
-            self.set_modes(Characteristics::default()).await?;
+    /// Opens an implicit transaction, unless one of either kind is open.
+    fn begin_implicit(&mut self) -> Result<()> {
+        if self.session.in_transaction() {
+            return Ok(());
         }
-        self.block.phase = phase;
+        self.has_written = false;
+        self.session.staleness = self.state.values().staleness;
+        self.session.begin_implicit();
+        self.state.transaction_start(self.session.database().engine.ambient.now());
+        self.set_modes(Characteristics::default())
+    }
+
+    fn begin(&mut self) -> Result<()> {
+        self.begin_implicit()?;
+        self.session.make_explicit();
         Ok(())
     }
 
-    async fn set_modes(&mut self, wanted: Characteristics) -> Result<()> {
+    fn set_modes(&mut self, wanted: Characteristics) -> Result<()> {
         let known = self.state.modes();
         let is_read_only = wanted.kind.map_or(known.0, |kind| kind == TransactionKind::ReadOnly);
         let has_snapshots = self.session.database().schema.last().has(Switch::SnapshotIsolation);
         let level = self.state.granted(wanted.level.unwrap_or(known.1));
         let level = level_of(IsolationRequest::Port(level).granted(has_snapshots));
-        if !self.block.has_read {
+        if !self.session.has_started() {
             let is_read_committed = level == Level::ReadCommitted;
             // A read-only transaction of the session has one snapshot for all its statements.
             let needs_snapshots = is_read_committed
@@ -150,7 +116,7 @@ impl Connection {
                 TransactionKind::ReadWrite
             });
             let modes = Characteristics { kind, level: Some(level) };
-            self.session.session_command(&SessionCommand::SetTransaction(modes)).await?;
+            self.session.set_transaction(modes)?;
         } else if level != known.1 || known.0 && !is_read_only {
             return Err(SqlState::ActiveSqlTransaction
                 .error("SET TRANSACTION must be called before any query"));
@@ -177,7 +143,7 @@ impl Connection {
             self.portals.retain(|_, portal| portal.holds);
         }
         if committed.is_ok() {
-            self.block = Block::default();
+            self.has_written = false;
             self.former_role = None;
             self.state.end_transaction(true);
             self.state.advisory.unlock_from(0).await;
@@ -189,8 +155,9 @@ impl Connection {
     }
 
     pub(super) async fn roll_back(&mut self) {
-        self.free_locks().await;
-        self.block = Block::default();
+        Box::pin(self.session.roll_back_any()).await;
+        self.state.advisory.unlock_from(0).await;
+        self.has_written = false;
         if let Some(database) = self.former_role.take() {
             self.session.restore_role(database);
         }
@@ -198,42 +165,13 @@ impl Connection {
         self.portals.retain(|_, portal| portal.level.is_none());
     }
 
-    async fn free_locks(&mut self) {
-        if self.session.in_transaction() {
-            // A rollback fails only without a transaction.
-            let _ = Box::pin(self.session.session_command(&SessionCommand::Rollback)).await;
-        }
-        self.state.advisory.unlock_from(0).await;
-    }
-
-    /// Applies an error to the transaction.
+    /// Applies an error to the transaction. An implicit one ends.
     pub(super) async fn fail(&mut self, error: &Error) {
-        match self.block.phase {
-            Phase::None | Phase::Implicit => return self.roll_back().await,
-            Phase::Explicit => {
-                let is_aborted = error.state() == SqlState::SerializationFailure
-                    || error.state() == SqlState::DeadlockDetected && error.is_aborted();
-                self.block.phase = Phase::Failed(is_aborted.then(|| error.clone()));
-            }
-            Phase::Failed(_) => {}
+        if self.status() == Status::Idle {
+            self.roll_back().await;
+        } else {
+            self.session.fail(error).await;
         }
-        match (self.block.level().checked_sub(1), &self.block.phase) {
-            (Some(last), Phase::Failed(None)) => {
-                // G48: only the savepoints can still be used.
-                if let Err(abort) = Box::pin(self.undo_since(last)).await {
-                    self.block.phase = Phase::Failed(Some(abort));
-                    self.free_locks().await;
-                }
-            }
-            _ => self.free_locks().await,
-        }
-    }
-
-    /// Discards the writes and the locks since a savepoint.
-    async fn undo_since(&mut self, index: usize) -> Result<()> {
-        self.session.session_command(&SessionCommand::RollbackTo(numbered(index))).await?;
-        self.state.advisory.unlock_from(index + 1).await;
-        Ok(())
     }
 
     /// `COMMIT AND CHAIN` and `ROLLBACK AND CHAIN`.
@@ -249,7 +187,7 @@ impl Connection {
         let (is_read_only, level) = self.state.modes();
         let tag = self.control(command, false, client).await?;
         self.state.set_modes(is_read_only, level);
-        self.begin(Phase::Explicit).await.map(|()| tag)
+        self.begin().map(|()| tag)
     }
 
     /// Whether a name in `SET ROLE` stands for the user of the connection.
@@ -284,8 +222,8 @@ impl Connection {
                         "there is already a transaction in progress",
                     );
                 }
-                self.begin(Phase::Explicit).await?;
-                self.set_modes(*modes).await?;
+                self.begin()?;
+                self.set_modes(*modes)?;
             }
             SessionCommand::SetTransaction(_) if status == Status::Idle && is_last => {
                 warn(
@@ -294,27 +232,25 @@ impl Connection {
                 );
             }
             SessionCommand::SetTransaction(modes) => {
-                self.begin(if status == Status::Idle { Phase::Implicit } else { Phase::Explicit })
-                    .await?;
-                self.set_modes(*modes).await?;
+                self.begin_implicit()?;
+                self.set_modes(*modes)?;
             }
             SessionCommand::Commit if status != Status::Failed => {
                 self.commit().await?;
                 self.portals.retain(|_, portal| portal.holds);
             }
             SessionCommand::Commit | SessionCommand::Rollback => {
-                let phase = std::mem::take(&mut self.block.phase);
-                self.roll_back().await;
-                return match (command, phase) {
-                    (SessionCommand::Commit, Phase::Failed(Some(abort))) => Err(abort),
-                    _ => Ok(Some("ROLLBACK")),
+                let abort = match (command, self.session.phase()) {
+                    (SessionCommand::Commit, Phase::Aborted { cause, .. }) => Some(cause.clone()),
+                    _ => None,
                 };
+                self.roll_back().await;
+                return abort.map_or(Ok(Some("ROLLBACK")), Err);
             }
             SessionCommand::Savepoint(name)
             | SessionCommand::Release(name)
             | SessionCommand::RollbackTo(name) => {
                 self.savepoint(command, name).await?;
-                self.state.set_savepoints(self.block.level());
             }
             SessionCommand::SetRole(role)
                 if self.is_own_role(role.as_ref())
@@ -345,38 +281,23 @@ impl Connection {
             return Err(SqlState::NoActiveSqlTransaction
                 .error("savepoints can only be used in transaction blocks"));
         }
-        let savepoints = &mut self.block.savepoints;
         if matches!(command, SessionCommand::Savepoint(_)) {
-            self.session
-                .session_command(&SessionCommand::Savepoint(numbered(savepoints.len())))
-                .await?;
-            savepoints.push((name.text.clone(), self.state.settings()));
-            self.block.has_read = true;
-            return Ok(());
+            return Box::pin(self.session.set_savepoint(name)).await.map(drop);
         }
-        let missing = || {
-            SqlState::InvalidSavepoint.error(format!("savepoint \"{}\" does not exist", name.text))
-        };
         let index =
-            savepoints.iter().rposition(|(known, _)| *known == name.text).ok_or_else(missing)?;
+            self.session.find_savepoint(&name.text, Dialect::Postgres).ok_or_else(|| {
+                SqlState::InvalidSavepoint
+                    .error(format!("savepoint \"{}\" does not exist", name.text))
+            })?;
         if matches!(command, SessionCommand::Release(_)) {
-            self.session.session_command(&SessionCommand::Release(numbered(index))).await?;
-            savepoints.truncate(index);
-            self.portals
-                .values_mut()
-                .for_each(|portal| portal.level = portal.level.min(Some(index)));
+            self.session.release(index);
+            for portal in self.portals.values_mut() {
+                portal.level = portal.level.min(Some(index));
+            }
         } else {
-            self.undo_since(index).await?;
-            self.block.savepoints.truncate(index + 1);
-            self.state.restore(self.block.savepoints[index].1.clone());
+            Box::pin(self.session.roll_back_to(index)).await?;
             self.portals.retain(|_, portal| portal.level <= Some(index));
-            self.block.phase = Phase::Explicit;
         }
         Ok(())
     }
-}
-
-/// The session compares names in any case, so it knows a savepoint by its number.
-fn numbered(index: usize) -> Name {
-    Name { text: index.to_string(), position: None }
 }

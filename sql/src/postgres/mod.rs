@@ -6,7 +6,8 @@
 //! statements   prepared statements and portals
 //! run          executes a portal, and sends its rows
 //! pipeline     finds the changes whose keys are read together
-//! blocks       implicit and explicit transactions, and the state after an error
+//! blocks       translates BEGIN, COMMIT and errors for the session
+//! rules        how the session must differ for a client of PostgreSQL
 //! copy         COPY and its three formats
 //! settings     SET and SHOW; `state` shares them with the functions of a statement
 //! report       errors, in the words that clients look for
@@ -19,6 +20,7 @@ mod messages;
 mod omissions;
 mod pipeline;
 mod report;
+mod rules;
 mod run;
 mod settings;
 mod state;
@@ -32,7 +34,7 @@ pub use report::Report;
 pub use settings::isolation_level;
 pub(crate) use settings::stored_setting;
 pub use state::Interrupt;
-pub(crate) use state::{Named, State};
+pub(crate) use state::{Named, Settings, State};
 pub(crate) use statements::declared_of;
 pub use tables::postgres::{Declared, quote_ident, quote_path, type_text};
 pub use transcript::Transcript;
@@ -41,7 +43,6 @@ use crate::execute::{Database, Session};
 use crate::parser::{StatementText, split_in};
 use crate::query::parsed::Parsed;
 use crate::sessions::{Doing, Presence};
-use blocks::Block;
 use futures::future::BoxFuture;
 use statements::{Portal, Statement};
 use std::collections::BTreeMap;
@@ -70,7 +71,6 @@ pub struct Connection {
     session: Session,
     dialect: Dialect,
     state: Arc<State>,
-    block: Block,
     statements: BTreeMap<String, Arc<Statement>>,
     portals: BTreeMap<String, Box<Portal>>,
     /// Whether the client has been told that the connection waits for it.
@@ -79,6 +79,8 @@ pub struct Connection {
     is_new: bool,
     /// Whether an error has made the connection skip requests until `Sync`.
     skips: bool,
+    /// Whether a statement has asked to write since the last transaction ended.
+    has_written: bool,
     /// Whether the batch has committed a change of the schema, because of a statement such as `CREATE USER`.
     has_defined: bool,
     /// The schema of the last commit with DDL in the batch. Its error may name a new table.
@@ -99,13 +101,12 @@ impl Connection {
     /// A setting is unknown or invalid.
     pub fn new(database: Arc<Database>, start: &Start<'_>) -> Result<Connection> {
         let state = Arc::new(State::new(database.clone(), start)?);
-        let mut session = database.session();
-        session.connection = Some(state.clone());
+        let session = Session::with_rules(database.stored(), state.clone());
         Ok(Connection {
             state,
             dialect: database.dialect(),
             session,
-            block: Block::default(),
+            has_written: false,
             statements: BTreeMap::new(),
             portals: BTreeMap::new(),
             is_ready: false,

@@ -11,7 +11,6 @@ use crate::sessions::{Awaited, Interface, Presence};
 use futures::FutureExt;
 use futures::future::select;
 use parking_lot::Mutex;
-use proto::operation::Manner;
 use proto::{Conflict, TxnId};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,7 +21,7 @@ use std::time::Duration;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use txn::client::{Arbiter, Begin, Isolation, ReadWrite, Verdict, Waiting};
+use txn::client::{Arbiter, ReadWrite, Verdict};
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
@@ -64,7 +63,7 @@ impl Interrupt {
 
 /// The settings at one moment of a transaction.
 #[derive(Clone)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     current: Arc<Values>,
     /// The same without the effects of `SET LOCAL`.
     lasting: Arc<Values>,
@@ -120,7 +119,7 @@ pub(crate) struct State {
     process_id: i32,
     defaults: Arc<Values>,
     pub(crate) presence: Arc<Presence>,
-    judge: Arc<Judge>,
+    pub(super) judge: Arc<Judge>,
     changing: Mutex<Changing>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
     /// Whether the database or the server names a level. Otherwise READ COMMITTED is serializable.
@@ -128,7 +127,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn note_writer(&self, txn: &ReadWrite) {
+    pub(super) fn note_writer(&self, txn: &ReadWrite) {
         self.changing.lock().writer = Some((txn.id(), txn.follows_conflict()));
     }
 
@@ -299,65 +298,19 @@ impl State {
         }
     }
 
-    pub(crate) fn is_read_only(&self) -> bool {
-        self.modes().0
-    }
-
     pub(crate) fn is_read_committed(&self) -> bool {
         self.modes().1 == Level::ReadCommitted
     }
 
-    /// How a transaction of the connection begins. It commits only while it has its advisory locks.
-    pub(crate) fn begin(&self, isolation: Isolation) -> Begin {
-        let lease = Some(self.advisory.clone() as _);
-        Begin { isolation, waiting: self.waiting(), lease, ..Begin::default() }
-    }
-
-    /// A wait ends by `lock_timeout`, or because it is the victim of a deadlock (G49).
-    pub(crate) fn waiting(&self) -> Waiting {
+    /// Gives the arbiter the `deadlock_timeout` that is set now, and returns the `lock_timeout`.
+    pub(super) fn renew_timeouts(&self) -> Option<Duration> {
         let values = self.values();
         *self.judge.period.lock() = values.deadlock_timeout;
-        let arbiter = Some(self.judge.clone() as _);
-        Waiting { manner: Manner::Sparing, limit: values.lock_timeout, arbiter }
-    }
-
-    /// Gives an open transaction the time-outs that are set now.
-    pub(crate) fn limit_waits(&self, txn: &ReadWrite) {
-        let values = self.values();
-        *self.judge.period.lock() = values.deadlock_timeout;
-        txn.limit_waits(values.lock_timeout);
-    }
-
-    /// The attempts that one waits for.
-    pub(crate) async fn blockers_of(&self, waiter: TxnId) -> Vec<TxnId> {
-        let (locks, _) = crate::system::locks::read_soon(&self.database.schema).await;
-        locks
-            .into_iter()
-            .filter(|lock| lock.txn == waiter)
-            .flat_map(|lock| lock.blocked_by)
-            .collect()
-    }
-
-    /// Waits, outside all queues, until these attempts have no locks (G46).
-    pub(crate) async fn await_end_of(&self, attempts: Vec<TxnId>) -> Result<()> {
-        let _awaiting = self.presence.awaiting(Awaited::Attempts(attempts.clone()));
-        let ended = async {
-            let has_lock = |lock: &proto::locks::Lock| attempts.contains(&lock.txn);
-            while crate::system::locks::read_soon(&self.database.schema)
-                .await
-                .0
-                .iter()
-                .any(has_lock)
-            {
-                self.database.client.pause(LEAVE_LOOK_EVERY).await;
-            }
-            Ok(())
-        };
-        select(Box::pin(ended), Box::pin(self.give_up_waiting().map(Err))).await.factor_first().0
+        values.lock_timeout
     }
 
     /// Completes when a wait outside the lock tables must end.
-    async fn give_up_waiting(&self) -> Error {
+    pub(super) async fn give_up_waiting(&self) -> Error {
         let (client, values) = (&self.database.client, self.values());
         *self.judge.period.lock() = values.deadlock_timeout;
         let deadlock = async {
@@ -374,10 +327,6 @@ impl State {
             .pause(limit)
             .map(|()| SqlState::LockNotAvailable.error("canceling statement due to lock timeout"));
         select(pin!(deadlock), pin!(late)).await.factor_first().0
-    }
-
-    pub(crate) fn lock_timeout(&self) -> Option<Duration> {
-        self.values().lock_timeout
     }
 
     pub(super) fn set_savepoints(&self, count: usize) {
@@ -497,11 +446,16 @@ impl State {
         Ok(all)
     }
 
-    /// Waits as long as calls of `pg_sleep` have asked for since the last call of this function.
-    pub(crate) async fn rest(&self) {
+    /// Takes the time that calls of `pg_sleep` have asked for.
+    pub(super) fn take_sleep(&self) -> Option<Duration> {
         let seconds = std::mem::take(&mut self.changing.lock().sleep);
-        if seconds > 0.0 {
-            self.database.client.pause(Duration::from_secs_f64(seconds.min(u32::MAX.into()))).await;
+        (seconds > 0.0).then(|| Duration::from_secs_f64(seconds.min(u32::MAX.into())))
+    }
+
+    /// Waits for that time.
+    pub(crate) async fn rest(&self) {
+        if let Some(sleep) = self.take_sleep() {
+            self.database.client.pause(sleep).await;
         }
     }
 

@@ -420,7 +420,7 @@ impl Connection {
             rows: None,
             has_run: false,
             holds: false,
-            level: Some(self.block.level()),
+            level: Some(self.session.savepoints()),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::parsed::{Parsed, check_time_zone};
 use super::stack;
+use crate::execute::session::rules::{NativeRules, Rules};
 use crate::parser::{Ast, DatabaseCommand, Name, SchemaCommand, SessionCommand};
 use crate::postgres::State;
 use language::postgres::parse::{Command, Ddl, Facts, parse, parse_wide, with_backticks};
@@ -182,6 +183,11 @@ impl Parsed {
 
     pub(crate) fn connection(&self) -> Option<&Arc<State>> {
         self.postgres.as_ref()?.connection.as_ref()
+    }
+
+    /// The rules of the interface through which the statement has come.
+    pub(crate) fn rules(&self) -> &dyn Rules {
+        self.connection().map_or(&NativeRules, |connection| &**connection)
     }
 
     /// The time zone of the statement's connection.

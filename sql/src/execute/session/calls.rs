@@ -1,8 +1,9 @@
 //! What the typed calls of programs need: reads and writes that are more than one statement, or
 //! none. They follow the session's transaction and settings, as statements do.
 
-use super::timeout::{Timer, Work, within};
-use super::{KeepAlive, Session, State, failed, state_error};
+use super::state::Work;
+use super::timeout::{Attempt, Timer, within};
+use super::{KeepAlive, Session, state_error};
 use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, SessionCommand};
 use crate::query::parsed::Parsed;
@@ -41,15 +42,14 @@ impl Session {
     fn change_boxed<'a, T: Send + 'static>(
         &'a mut self,
         timer: Timer,
-        work: Box<Work<'a, T>>,
+        work: Box<Attempt<'a, T>>,
     ) -> BoxFuture<'a, Result<T>> {
         Box::pin(async move {
             within(&timer, Box::pin(self.enter_call())).await?;
-            let transaction = match &self.state {
-                State::Idle => return Ok(self.commit_within(&timer, &*work).await?.0),
-                State::ReadWrite(transaction, _) => Transaction::clone(transaction),
-                State::Failed(reason) => return Err(failed(reason)),
-                State::ReadOnly(_) | State::Begun(_) => {
+            let transaction = match &self.work {
+                Work::None => return Ok(self.commit_within(&timer, &*work).await?.0),
+                Work::ReadWrite(transaction, _) => Transaction::clone(transaction),
+                Work::ReadOnly(_) | Work::Announced(_) => {
                     return Err(state_error("cannot change data in a read-only transaction"));
                 }
             };
@@ -67,9 +67,9 @@ impl Session {
         Box::pin(async move {
             let timer = self.timer();
             within(&timer, Box::pin(self.enter_call())).await?;
-            let snapshot = match &self.state {
-                State::Idle => self.database.begin_read_only(self.bound()).await?,
-                State::ReadOnly(snapshot) => (**snapshot).clone(),
+            let snapshot = match &self.work {
+                Work::None => self.database.begin_read_only(self.bound()).await?,
+                Work::ReadOnly(snapshot) => (**snapshot).clone(),
                 _ => {
                     let locked = self.change(move |transaction: Transaction| async move {
                         Ok((transaction.read(table, key).await?, transaction.table(table).await?))

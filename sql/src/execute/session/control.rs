@@ -1,8 +1,9 @@
 //! `BEGIN`, `COMMIT` and `ROLLBACK`, and the statements that read or write rows.
 
+use super::state::{Event, Phase, Work};
 use super::timeout::{Timer, cancelling};
-use super::{KeepAlive, Session, State, failed, state_error};
-use crate::execute::isolation::{IsolationRequest, Level};
+use super::{KeepAlive, Session, state_error};
+use crate::execute::isolation::Level;
 use crate::parser::TransactionKind;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
@@ -13,51 +14,52 @@ use std::sync::Arc;
 use tables::Error;
 use tables::Result;
 use tables::catalog::Catalog;
+use tables::postgres::SqlState;
 use truetime::Timestamp;
 use txn::client::TimestampBound;
 use txn::client::{Begin, Retryable};
 
 impl Session {
-    /// Starts the transaction that `BEGIN` has announced.
+    /// Refuses a statement after the transaction has failed.
+    pub(crate) fn check_usable(&self) -> Result<()> {
+        match &self.phase {
+            Phase::Idle | Phase::Implicit | Phase::Explicit => Ok(()),
+            Phase::Failed => Err(SqlState::InFailedSqlTransaction.error(
+                "current transaction is aborted, commands ignored until end of transaction block",
+            )),
+            Phase::Aborted { cause, .. } => Err(self.rules.refusal(cause)),
+        }
+    }
+
+    /// Prepares the open transaction for a statement, and starts it if it is only announced.
     pub(super) async fn start_transaction(&mut self) -> Result<()> {
-        match &self.state {
-            State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. }) => {
+        self.check_usable()?;
+        match &self.work {
+            Work::Announced(Characteristics { kind: Some(TransactionKind::ReadOnly), .. }) => {
                 let transaction = self.database.begin_read_only(self.bound()).await?;
-                self.state = State::ReadOnly(Box::new(transaction));
+                self.work = Work::ReadOnly(Box::new(transaction));
             }
-            State::Begun(wanted) => {
+            Work::Announced(wanted) => {
                 let begin = self.begin_at(wanted.level.unwrap_or_default()).await?;
                 let transaction =
                     self.database.begin_as(Begin { age: self.age.take(), ..begin }).await?;
                 let keep_alive = KeepAlive::start(transaction.txn.clone());
-                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
+                self.work = Work::ReadWrite(Box::new(transaction), keep_alive);
             }
-            _ => {}
-        }
-        if let (State::ReadWrite(transaction, _), Some(connection)) =
-            (&self.state, &self.connection)
-        {
-            connection.limit_waits(&transaction.txn);
+            Work::ReadWrite(transaction, _) => self.rules.limit_waits(&transaction.txn),
+            Work::None | Work::ReadOnly(_) => {}
         }
         Ok(())
     }
 
     /// How a transaction of this session begins if it asks for `level`.
     pub(super) async fn begin_at(&self, level: Level) -> Result<Begin> {
-        Ok(match &self.connection {
-            Some(connection) => {
-                connection.begin(self.database.granted(IsolationRequest::Port(level)).await?)
-            }
-            None => self.database.granted(IsolationRequest::Session(level)).await?.into(),
-        })
+        Ok(self.rules.begin(self.database.granted(self.rules.request(level)).await?))
     }
 
-    /// The level of a statement that is a transaction by itself.
-    pub(super) fn level_alone(&self) -> Level {
-        match &self.connection {
-            Some(connection) if connection.is_read_committed() => Level::ReadCommitted,
-            _ => Level::Serializable,
-        }
+    /// Whether the open transaction has read or written, so that its characteristics are fixed.
+    pub(crate) fn has_started(&self) -> bool {
+        !matches!(self.work, Work::Announced(_))
     }
 
     /// The catalog of the next query, if that reads at a timestamp before `since` (R6).
@@ -68,43 +70,41 @@ impl Session {
     ) -> Option<Arc<Catalog>> {
         let is_exact =
             matches!(bound, TimestampBound::ReadTimestamp(_) | TimestampBound::ExactStaleness(_));
-        let reads = match &self.state {
-            State::ReadOnly(transaction) => (**transaction).clone(),
-            State::Idle
-            | State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. })
-                if is_exact =>
-            {
-                Box::pin(self.database.begin_read_only(bound)).await.ok()?
-            }
-            _ => return None,
-        };
+        let reads =
+            match &self.work {
+                Work::ReadOnly(transaction) => (**transaction).clone(),
+                Work::None
+                | Work::Announced(Characteristics {
+                    kind: Some(TransactionKind::ReadOnly), ..
+                }) if is_exact => Box::pin(self.database.begin_read_only(bound)).await.ok()?,
+                _ => return None,
+            };
         (reads.snapshot.fixed()? < since).then(|| reads.catalog().clone())
     }
 
     /// Runs a statement that reads or writes rows, or shows the schema, in the open transaction.
     pub(super) async fn inside(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.start_transaction().await?;
-        match &self.state {
-            State::ReadWrite(transaction, _) => {
+        match &self.work {
+            Work::ReadWrite(transaction, _) => {
                 let result = Box::pin(transaction.run_any(parsed, params)).await;
                 self.fail_on_abort(result).await
             }
-            State::ReadOnly(transaction) => {
+            Work::ReadOnly(transaction) => {
                 let result = Box::pin(transaction.run_any(parsed, params)).await;
                 if let Some(at) = transaction.snapshot.fixed() {
                     self.has_read(at);
                 }
                 result
             }
-            State::Failed(reason) => Err(failed(reason)),
-            State::Idle | State::Begun(_) => Err(Error::internal("the transaction has begun")),
+            Work::None | Work::Announced(_) => Err(Error::internal("the transaction has begun")),
         }
     }
 
     /// Calls [`Transaction::read_ahead`](crate::execute::Transaction::read_ahead) in an open transaction.
     pub(crate) async fn read_ahead(&mut self, changes: &[(&Parsed, &Params)]) -> Result<()> {
         self.start_transaction().await?;
-        if let State::ReadWrite(transaction, _) = &self.state {
+        if let Work::ReadWrite(transaction, _) = &self.work {
             transaction.read_ahead(changes).await;
         }
         Ok(())
@@ -116,12 +116,40 @@ impl Session {
             Err(error) if error.is_aborted() => error,
             other => return other,
         };
-        if let State::ReadWrite(transaction, _) = &self.state {
+        if let Work::ReadWrite(transaction, _) = &self.work {
             transaction.txn.rollback().await;
             self.age = Some(transaction.age());
-            self.state = State::Failed(error.message().to_owned());
+            self.work = Work::None;
+            self.phase.advance(Event::Abort(error.clone()));
         }
         Err(error)
+    }
+
+    /// Applies an error to an explicit transaction, as PostgreSQL does. The transaction keeps only what
+    /// its savepoints can still use (G48).
+    pub(crate) async fn fail(&mut self, error: &Error) {
+        let is_abort = error.state() == SqlState::SerializationFailure
+            || error.state() == SqlState::DeadlockDetected && error.is_aborted();
+        if self.phase == Phase::Explicit {
+            self.phase.advance(if is_abort { Event::Abort(error.clone()) } else { Event::Fail });
+        }
+        if self.phase == Phase::Failed
+            && let Some(newest) = self.savepoints.len().checked_sub(1)
+        {
+            match Box::pin(self.undo_since(newest)).await {
+                Ok(()) => return,
+                Err(abort) => self.phase.advance(Event::Abort(abort)),
+            }
+        }
+        self.drop_work().await;
+        self.rules.unlock_from(0).await;
+    }
+
+    /// Discards the transaction's writes, and frees its locks.
+    async fn drop_work(&mut self) {
+        if let Work::ReadWrite(transaction, _keep_alive) = std::mem::take(&mut self.work) {
+            self.give_up(&transaction).await;
+        }
     }
 
     pub(super) async fn read_alone(
@@ -138,31 +166,49 @@ impl Session {
     }
 
     pub(super) fn begin(&mut self, wanted: Characteristics) -> Result<ResultSet> {
-        match &self.state {
-            State::Idle => {
-                self.savepoints.clear();
-                self.state = State::Begun(wanted);
-                Ok(ResultSet::done(Command::Begin))
+        self.check_usable()?;
+        match self.phase {
+            Phase::Idle => self.work = Work::Announced(wanted),
+            _ => {
+                return Err(state_error("a transaction is already open")
+                    .with_hint("end it with COMMIT or ROLLBACK"));
             }
-            State::Failed(reason) => Err(failed(reason)),
-            _ => Err(state_error("a transaction is already open")
-                .with_hint("end it with COMMIT or ROLLBACK")),
         }
+        self.phase.advance(Event::Begin);
+        Ok(ResultSet::done(Command::Begin))
     }
 
-    pub(super) fn set_transaction(&mut self, wanted: Characteristics) -> Result<ResultSet> {
-        match &mut self.state {
-            State::Begun(known) => {
+    /// Opens an implicit transaction. None may be open.
+    pub(crate) fn begin_implicit(&mut self) {
+        debug_assert_eq!(self.phase, Phase::Idle);
+        self.work = Work::Announced(Characteristics::default());
+        self.phase.advance(Event::BeginImplicit);
+    }
+
+    /// Lets an implicit transaction outlast its batch.
+    pub(crate) fn make_explicit(&mut self) {
+        debug_assert!(self.in_transaction());
+        self.phase.advance(Event::Begin);
+    }
+
+    pub(crate) fn set_transaction(&mut self, wanted: Characteristics) -> Result<ResultSet> {
+        self.check_usable()?;
+        match &mut self.work {
+            Work::Announced(known) => {
                 known.kind = wanted.kind.or(known.kind);
                 known.level = wanted.level.or(known.level);
                 Ok(ResultSet::done(Command::Set))
             }
-            State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")
+            Work::None => Err(state_error("SET TRANSACTION needs an open transaction")
                 .with_hint("start one with BEGIN")),
-            State::Failed(reason) => Err(failed(reason)),
             _ => Err(state_error("the transaction has already read or written")
                 .with_hint("SET TRANSACTION must follow BEGIN directly")),
         }
+    }
+
+    fn end_transaction(&mut self) {
+        self.phase.advance(Event::End);
+        self.savepoints.clear();
     }
 
     pub(super) async fn commit(&mut self) -> Result<ResultSet> {
@@ -171,13 +217,15 @@ impl Session {
 
     /// Commits. If `timer` fires while the commit stages or waits, the transaction ends without effect.
     pub(crate) async fn commit_until(&mut self, timer: Timer) -> Result<ResultSet> {
-        match std::mem::replace(&mut self.state, State::Idle) {
-            State::Idle => {
+        self.check_usable()?;
+        self.end_transaction();
+        match std::mem::take(&mut self.work) {
+            Work::None => {
                 Err(state_error("there is no transaction to commit")
                     .with_hint("start one with BEGIN"))
             }
-            State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
-            State::ReadWrite(transaction, keep_alive) => {
+            Work::Announced(_) | Work::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
+            Work::ReadWrite(transaction, keep_alive) => {
                 let committed = match select(transaction.commit(), timer).await {
                     Either::Left((committed, _)) => committed,
                     Either::Right((late, commit)) => cancelling(&transaction.txn, commit)
@@ -197,22 +245,20 @@ impl Session {
                 self.has_committed(receipt.clone());
                 Ok(ResultSet::done(Command::Commit).committed(receipt))
             }
-            State::Failed(reason) => {
-                let error = failed(&reason);
-                self.state = State::Failed(reason);
-                Err(error)
-            }
         }
     }
 
     pub(super) async fn rollback(&mut self) -> Result<ResultSet> {
-        match std::mem::replace(&mut self.state, State::Idle) {
-            State::Idle => Err(state_error("there is no transaction to roll back")),
-            State::ReadWrite(transaction, _keep_alive) => {
-                self.give_up(&transaction).await;
-                Ok(ResultSet::done(Command::Rollback))
-            }
-            _ => Ok(ResultSet::done(Command::Rollback)),
+        if !self.in_transaction() {
+            return Err(state_error("there is no transaction to roll back"));
         }
+        self.roll_back_any().await;
+        Ok(ResultSet::done(Command::Rollback))
+    }
+
+    /// Rolls back the open transaction, if there is one.
+    pub(crate) async fn roll_back_any(&mut self) {
+        self.end_transaction();
+        self.drop_work().await;
     }
 }

@@ -6,8 +6,10 @@
 use super::timeout::{repeated_victim, within};
 use super::{KeepAlive, Session};
 use crate::execute::transaction::ddl_locks::{Held, await_turn, try_turn};
-use crate::postgres::State;
 use crate::sessions::Outranking;
+use crate::system::locks::read_soon;
+use futures::future::{Either, select};
+use proto::TxnId;
 use proto::operation::Manner;
 use proto::plant::has_fault;
 use std::sync::Arc;
@@ -19,6 +21,8 @@ use txn::client::{Begin, ReadWrite, Retryable, Waiting};
 
 /// How long `CONCURRENTLY` first stands in a queue.
 const FIRST_TRY: Duration = Duration::from_millis(100);
+/// How often a wait outside the queues looks at the locks.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How often the locks are requested again after an abort.
 const ABORTS_MAX: usize = 100;
 
@@ -50,14 +54,16 @@ impl Session {
         wanted: Wanted<'_>,
         is_concurrent: bool,
     ) -> Result<TableLocks> {
-        let Some(connection) = &self.connection else { return Ok(TableLocks::default()) };
+        if !self.rules.has_postgres_ddl() {
+            return Ok(TableLocks::default());
+        }
         let lock = async {
             let (mut patience, mut aborts) = (is_concurrent.then_some(FIRST_TRY), 0);
             loop {
-                match self.try_online(connection, wanted, &mut patience).await {
+                match self.try_online(wanted, &mut patience).await {
                     Ok(Some(locks)) => {
                         if let Some((holder, _, outranking)) = &mut *locks.0.lock() {
-                            *outranking = Some(connection.presence.outrank(holder));
+                            *outranking = self.rules.outrank(holder);
                         }
                         return Ok(locks);
                     }
@@ -67,20 +73,20 @@ impl Session {
                 }
             }
         };
-        within(&connection.timer(), Box::pin(lock)).await
+        within(&self.ddl_timer(), Box::pin(lock)).await
     }
 
     /// Returns `None` if it has freed its locks, and has waited for another try.
     async fn try_online(
         &self,
-        connection: &State,
         wanted: Wanted<'_>,
         patience: &mut Option<Duration>,
     ) -> Result<Option<TableLocks>> {
-        let own_limit = patience.filter(|own| connection.lock_timeout().is_none_or(|of| *own < of));
-        let limit = own_limit.or(connection.lock_timeout());
-        let waiting = Waiting { manner: Manner::Patient, limit, ..connection.waiting() };
-        let database = &self.database;
+        let (database, rules) = (&self.database, &*self.rules);
+        let usual = rules.waiting();
+        let own_limit = patience.filter(|own| usual.limit.is_none_or(|limit| *own < limit));
+        let waiting =
+            Waiting { manner: Manner::Patient, limit: own_limit.or(usual.limit), ..usual };
         let txn = database.client.begin_as(Begin { waiting, ..Begin::default() })?;
         let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()), None)).into());
         let mut held = Held::default();
@@ -95,22 +101,44 @@ impl Session {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(error) if own_limit.is_some() && error.is_busy() => {
-                    let blockers = connection.blockers_of(txn.id()).await;
+                    let blockers = self.blockers_of(txn.id()).await;
                     locks.release();
                     *patience = own_limit.map(|limit| limit.saturating_mul(2));
-                    return connection.await_end_of(blockers).await.map(|()| None);
+                    return self.await_end_of(blockers).await.map(|()| None);
                 }
-                Err(error) => return Err(repeated_victim(error, Some(connection))),
+                Err(error) => return Err(repeated_victim(error, rules)),
             }
         }
         let schema = &database.schema;
         if held.is_empty() {
-            return await_turn(database, connection).await.map(|()| Some(locks));
+            return await_turn(schema, rules).await.map(|()| Some(locks));
         }
         if database.client.run(|probe| async move { try_turn(schema, &probe).await }).await?.0 {
             return Ok(Some(locks));
         }
         locks.release();
-        await_turn(database, connection).await.map(|()| None)
+        await_turn(schema, rules).await.map(|()| None)
+    }
+
+    /// The attempts that one waits for.
+    async fn blockers_of(&self, waiter: TxnId) -> Vec<TxnId> {
+        let (locks, _) = read_soon(&self.database.schema).await;
+        let awaited = locks.into_iter().filter(|lock| lock.txn == waiter);
+        awaited.flat_map(|lock| lock.blocked_by).collect()
+    }
+
+    /// Waits, outside all queues, until these attempts have no locks.
+    async fn await_end_of(&self, attempts: Vec<TxnId>) -> Result<()> {
+        let given_up = self.rules.give_up_waiting_for(attempts.clone());
+        let ended = async {
+            let has_lock = |lock: &proto::locks::Lock| attempts.contains(&lock.txn);
+            while read_soon(&self.database.schema).await.0.iter().any(has_lock) {
+                self.database.client.pause(LOOK_EVERY).await;
+            }
+        };
+        match select(Box::pin(ended), given_up).await {
+            Either::Left(_) => Ok(()),
+            Either::Right((error, _)) => Err(error),
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The statements of PostgreSQL's dialect that change schemas, databases or whole tables.
 
 use super::Session;
-use super::State;
+use super::state::Work;
 use super::timeout::{Timer, within};
 use crate::execute::transaction::Transaction;
 use crate::execute::transaction::ddl_locks::{Needs, needs};
@@ -102,7 +102,7 @@ impl Session {
         if self.database.is_strict() {
             crate::execute::strict::check_postgres(parsed, &*self.database.catalog().await)?;
         }
-        let is_fenced = !parsed.is_concurrent() && self.has_advisory_lock();
+        let is_fenced = !parsed.is_concurrent() && self.rules.has_advisory_lock();
         let needs_draft = matches!(
             ddl,
             Ddl::Temporary(..)
@@ -145,10 +145,10 @@ impl Session {
             locks.release();
             return self.define_atomically(parsed, params).await;
         }
-        objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
+        objection.filter(|_| parsed.rules().has_postgres_ddl()).map_or(Ok(()), Err)?;
         self.notices = notices;
         let Some(last) = changes.last() else { return Ok(ResultSet::done(Command::Alter)) };
-        if self.connection.is_some()
+        if self.rules.has_postgres_ddl()
             && matches!(needs(ddl, parsed, &catalog, &schema), Needs::Nothing(_))
         {
             return Ok(ResultSet::done(Command::of(last)));
@@ -167,7 +167,7 @@ impl Session {
             );
         }
         self.start_transaction().await?;
-        if let State::ReadWrite(transaction, _) = &self.state
+        if let Work::ReadWrite(transaction, _) = &self.work
             && let Some(deferred) = &transaction.deferred
         {
             deferred.modes.lock().retain(|_, _| !names.is_empty());
@@ -227,8 +227,7 @@ impl Session {
             .collect::<Result<Vec<_>>>()?;
         self.start_transaction().await?;
         // An election would otherwise end `pg_dump`. A snapshot keeps its schema (R6).
-        let only_reads = matches!(self.state, State::ReadOnly(_))
-            || self.connection.as_ref().is_some_and(|connection| connection.is_read_only());
+        let only_reads = matches!(self.work, Work::ReadOnly(_)) || self.rules.is_read_only();
         if mode == TableMode::AccessShare && only_reads {
             return Ok(ResultSet::done(Command::Set));
         }
@@ -254,7 +253,7 @@ impl Session {
         let (schema, ids) =
             (self.database.schema.clone(), Vec::from_iter(tables.iter().map(|table| table.id())));
         let is_stored = !tables.iter().any(|table| table.is_temporary());
-        if !self.in_transaction() && !self.has_advisory_lock() && is_stored {
+        if !self.in_transaction() && !self.rules.has_advisory_lock() && is_stored {
             self.change_within(timer.clone(), move |txn: Transaction| async move {
                 txn.check_emptying(tables).await
             })

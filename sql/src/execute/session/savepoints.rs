@@ -1,13 +1,16 @@
-//! `SAVEPOINT`, `ROLLBACK TO` and `RELEASE`. Rolling back discards writes. It frees locks only at the
-//! PostgreSQL port, below SERIALIZABLE (G48).
+//! `SAVEPOINT`, `ROLLBACK TO` and `RELEASE`. Rolling back discards writes. Whether it also frees locks
+//! and restores settings depends on the session's rules (G48).
 
-use super::{Session, State, failed, state_error};
+use super::state::{Event, Work};
+use super::{Session, state_error};
 use crate::execute::strict::Ledger;
 use crate::execute::transaction::Draft;
 use crate::parser::Name;
+use crate::postgres::Settings;
 use crate::query::result::{Command, ResultSet};
 use std::sync::Arc;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::write::Modes;
 use tables::{Error, ErrorKind};
 
@@ -18,11 +21,12 @@ const SAVEPOINTS_MAX: usize = 100_000;
 pub(super) struct Savepoint {
     name: String,
     /// `None` in a read-only transaction.
-    work: Option<Work>,
+    saved: Option<Saved>,
+    settings: Option<Settings>,
 }
 
-/// All that a rollback restores.
-struct Work {
+/// All that a rollback restores in a read-write transaction.
+struct Saved {
     writes: txn::client::Savepoint,
     locks: Option<txn::client::Mark>,
     ledger: Ledger,
@@ -32,14 +36,13 @@ struct Work {
 }
 
 impl Session {
-    pub(super) async fn set_savepoint(&mut self, name: &Name) -> Result<ResultSet> {
+    pub(crate) async fn set_savepoint(&mut self, name: &Name) -> Result<ResultSet> {
         self.start_transaction().await?;
-        let work = match &self.state {
-            State::Idle => return Err(no_transaction()),
-            State::Failed(reason) => return Err(failed(reason)),
-            State::ReadWrite(transaction, _) => Some(Work {
+        let saved = match &self.work {
+            Work::None => return Err(no_transaction()),
+            Work::ReadWrite(transaction, _) => Some(Saved {
                 writes: transaction.txn.savepoint(),
-                locks: self.connection.as_ref().map(|_| transaction.txn.mark()),
+                locks: self.rules.savepoints_free_locks().then(|| transaction.txn.mark()),
                 ledger: transaction.ledger.lock().clone(),
                 draft: transaction.draft.clone(),
                 modes: transaction
@@ -47,24 +50,35 @@ impl Session {
                     .as_ref()
                     .map(|keys| (keys.modes.lock().clone(), keys.count())),
             }),
-            State::Begun(_) | State::ReadOnly(_) => None,
+            Work::Announced(_) | Work::ReadOnly(_) => None,
         };
         if self.savepoints.len() == SAVEPOINTS_MAX {
             let message = format!("a transaction can have {SAVEPOINTS_MAX} savepoints");
             return Err(Error::new(ErrorKind::Limit, message).with_hint("RELEASE the old ones"));
         }
-        self.savepoints.push(Savepoint { name: name.text.clone(), work });
+        let (name, settings) = (name.text.clone(), self.rules.settings());
+        self.savepoints.push(Savepoint { name, saved, settings });
+        self.rules.note_savepoints(self.savepoints.len());
         Ok(ResultSet::done(Command::Set))
     }
 
-    /// Discards the writes and savepoints after a savepoint, which stays.
-    pub(super) async fn roll_back_to(&mut self, name: &Name) -> Result<ResultSet> {
-        let index = self.find_savepoint(name)?;
+    /// Returns to the savepoint at a position, which stays. A failed transaction can then go on.
+    pub(crate) async fn roll_back_to(&mut self, index: usize) -> Result<()> {
+        self.undo_since(index).await?;
+        if let Some(settings) = &self.savepoints[index].settings {
+            self.rules.restore(settings.clone());
+        }
+        self.rules.note_savepoints(self.savepoints.len());
+        self.phase.advance(Event::RollBackTo);
+        Ok(())
+    }
+
+    /// Discards the writes, the locks and the savepoints after the savepoint at a position.
+    pub(super) async fn undo_since(&mut self, index: usize) -> Result<()> {
         self.savepoints.truncate(index + 1);
-        if let (
-            State::ReadWrite(transaction, _),
-            Some(Work { writes, locks, ledger, draft, modes }),
-        ) = (&mut self.state, &self.savepoints[index].work)
+        if let Work::ReadWrite(transaction, _) = &mut self.work
+            && let Some(Saved { writes, locks, ledger, draft, modes }) =
+                &self.savepoints[index].saved
         {
             transaction.draft.clone_from(draft);
             if let (Some(keys), Some((modes, notes))) = (&transaction.deferred, modes) {
@@ -81,26 +95,33 @@ impl Session {
                 self.fail_on_abort(freed).await?;
             }
         }
-        Ok(ResultSet::done(Command::Rollback))
+        self.rules.unlock_from(index + 1).await;
+        Ok(())
     }
 
-    /// Forgets a savepoint and the later ones.
-    pub(super) fn release(&mut self, name: &Name) -> Result<ResultSet> {
-        let index = self.find_savepoint(name)?;
+    /// Forgets the savepoint at a position, and the later ones.
+    pub(crate) fn release(&mut self, index: usize) {
         self.savepoints.truncate(index);
-        Ok(ResultSet::done(Command::Set))
+        self.rules.note_savepoints(index);
     }
 
-    /// Finds the newest savepoint with a name.
-    fn find_savepoint(&self, name: &Name) -> Result<usize> {
-        match &self.state {
-            State::Idle => return Err(no_transaction()),
-            State::Failed(reason) => return Err(failed(reason)),
-            _ => {}
+    /// The number of savepoints.
+    pub(crate) fn savepoints(&self) -> usize {
+        self.savepoints.len()
+    }
+
+    /// The position of the newest savepoint with a name, by the rules of a dialect for names.
+    pub(crate) fn find_savepoint(&self, name: &str, dialect: Dialect) -> Option<usize> {
+        self.savepoints.iter().rposition(|savepoint| dialect.same_name(&savepoint.name, name))
+    }
+
+    /// Like [`find_savepoint`](Self::find_savepoint), with the errors for a statement.
+    pub(super) fn savepoint_named(&self, name: &Name) -> Result<usize> {
+        self.check_usable()?;
+        if !self.in_transaction() {
+            return Err(no_transaction());
         }
-        let has_name =
-            |savepoint: &Savepoint| self.database.dialect().same_name(&savepoint.name, &name.text);
-        self.savepoints.iter().rposition(has_name).ok_or_else(|| {
+        self.find_savepoint(&name.text, self.database.dialect()).ok_or_else(|| {
             state_error(&format!("savepoint `{}` does not exist", name.text)).at(name.position)
         })
     }

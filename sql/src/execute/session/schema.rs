@@ -1,9 +1,9 @@
 //! Schema changes.
 
 use super::online::TableLocks;
+use super::state::Work;
 use super::timeout::{Timer, repeated_victim, within};
 use super::{Session, state_error};
-use super::{State, failed};
 use crate::execute::strict;
 use crate::execute::transaction::ddl_locks::await_turn;
 use crate::parser::Ast;
@@ -26,7 +26,7 @@ const ABORTS_MAX: usize = 100;
 impl Session {
     /// The catalog of the open transaction, if that has changed it.
     pub(crate) fn draft(&self) -> Option<Arc<Catalog>> {
-        let State::ReadWrite(transaction, _) = &self.state else { return None };
+        let Work::ReadWrite(transaction, _) = &self.work else { return None };
         transaction.draft.is_some().then(|| transaction.catalog().clone())
     }
 
@@ -38,15 +38,17 @@ impl Session {
         }
     }
 
-    /// Whether all changes need a transaction of the session. A job could outlast the lock (G26).
-    pub(super) fn has_advisory_lock(&self) -> bool {
-        self.connection.as_ref().is_some_and(|connection| connection.advisory.has_any())
-    }
-
     /// Waits until no transaction has DDL. A client can end this wait, but not an online change.
     pub(super) async fn await_turn(&self) -> Result<()> {
-        let Some(connection) = &self.connection else { return Ok(()) };
-        within(&connection.timer(), Box::pin(await_turn(&self.database, connection))).await
+        if !self.rules.has_postgres_ddl() {
+            return Ok(());
+        }
+        within(&self.ddl_timer(), Box::pin(await_turn(&self.database.schema, &*self.rules))).await
+    }
+
+    /// The timer for DDL that begins now.
+    pub(super) fn ddl_timer(&self) -> Timer {
+        self.rules.timer().unwrap_or_else(|| self.timer())
     }
 
     /// Runs DDL in the open transaction (G27).
@@ -73,14 +75,13 @@ impl Session {
         if parsed.creates_temporary() && self.database.temporary.is_none() {
             self.database = self.database.with_own_temporary();
         }
-        let timer =
-            self.connection.as_ref().map_or_else(|| self.timer(), |connection| connection.timer());
+        let timer = self.ddl_timer();
         if self.in_transaction() {
             return self.add_to_draft(&timer, parsed, params).await;
         }
         // If the caller leaves, the end of this session rolls the transaction back.
-        let mut own = Session { connection: self.connection.clone(), ..self.successor() };
-        let level = Some(self.level_alone());
+        let mut own = Session { rules: self.rules.clone(), ..self.successor() };
+        let level = Some(self.rules.level_alone());
         let mut aborts = 0;
         loop {
             own.begin(Characteristics { level, ..Characteristics::default() })?;
@@ -89,10 +90,8 @@ impl Session {
                 own.commit_until(timer.clone()).await.map(|_| result)
             };
             let result = Box::pin(attempt).await;
-            let result = result.map_err(|error| repeated_victim(error, self.connection.as_deref()));
-            if own.in_transaction() {
-                own.rollback().await?;
-            }
+            let result = result.map_err(|error| repeated_victim(error, &*self.rules));
+            own.roll_back_any().await;
             match (result, own.commit.take()) {
                 (Err(error), _) if error.is_aborted() && aborts < ABORTS_MAX => aborts += 1,
                 (Ok(result), Some(receipt)) => {
@@ -113,9 +112,8 @@ impl Session {
     ) -> Result<ResultSet> {
         self.notices.clear();
         self.start_transaction().await?;
-        let transaction = match &mut self.state {
-            State::ReadWrite(transaction, _) => transaction,
-            State::Failed(reason) => return Err(failed(reason)),
+        let transaction = match &mut self.work {
+            Work::ReadWrite(transaction, _) => transaction,
             _ => return Err(state_error("cannot change the schema in a read-only transaction")),
         };
         if let Some(temporary) = &self.database.temporary {
@@ -132,7 +130,7 @@ impl Session {
     }
 
     pub(super) async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
-        if self.has_advisory_lock() {
+        if self.rules.has_advisory_lock() {
             return Box::pin(self.define_atomically(parsed, &crate::query::NO_PARAMS)).await;
         }
         self.check_idle()?;

@@ -5,11 +5,12 @@
 //! the commit (X24) and reports its outcome.
 
 use super::Session;
+use super::rules::Rules;
 use crate::execute::show;
 use crate::execute::transaction::Transaction;
 use crate::parser::session::duration_text;
 use crate::parser::timeout::NAME;
-use crate::postgres::{Interrupt, State};
+use crate::postgres::Interrupt;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
@@ -24,7 +25,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tables::Result;
-use tables::postgres::SqlState;
 use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
 use txn::client::ReadWrite;
@@ -99,12 +99,8 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        // The result is used only after the commit. A connection's own rules for waits need the read.
-        let assumes = self.connection.as_ref().is_none_or(|connection| {
-            parsed.inserts_values()
-                && !connection.is_read_committed()
-                && connection.lock_timeout().is_none()
-        });
+        // The result is used only after the commit.
+        let assumes = self.rules.may_assume_new_keys(parsed);
         let work = move |txn: Transaction| {
             if assumes {
                 txn.txn.assume_new_keys();
@@ -128,22 +124,18 @@ impl Session {
     pub(super) fn commit_within<'a, 'w, T: Send + 'static>(
         &'a mut self,
         timer: &'a Timer,
-        work: &'a Work<'w, T>,
+        work: &'a Attempt<'w, T>,
     ) -> BoxFuture<'a, Result<(T, Receipt)>> {
         Box::pin(async move {
-            let connection = self.connection.as_deref();
-            let committing = &Mutex::new(None);
-            let counts =
-                &connection.map(|connection| connection.advisory.counts()).unwrap_or_default();
-            let begin = self.begin_at(self.level_alone()).await?;
+            let (rules, committing) = (&*self.rules, &Mutex::new(None));
+            let counts = &rules.advisory_counts();
+            let begin = self.begin_at(rules.level_alone()).await?;
             let run = self.database.run_as(begin, None, |txn| {
                 Box::pin(async move {
                     let attempt = txn.txn.clone();
-                    if let Some(connection) = connection {
-                        connection.advisory.restore(counts).await;
-                    }
+                    rules.restore_advisory(counts).await;
                     let result = within(timer, work(txn)).await;
-                    let result = result.map_err(|error| repeated_victim(error, connection));
+                    let result = result.map_err(|error| repeated_victim(error, rules));
                     *committing.lock() = result.is_ok().then_some(attempt);
                     result
                 })
@@ -164,16 +156,18 @@ impl Session {
 }
 
 /// A statement that is a transaction by itself runs again after a deadlock, unless that would return.
-pub(crate) fn repeated_victim(error: Error, connection: Option<&State>) -> Error {
-    match connection.filter(|_| error.state() == SqlState::DeadlockDetected) {
-        Some(connection) => Conflict::Deadlock { aborts: !connection.advisory.has_any() }.into(),
-        None => error,
+pub(crate) fn repeated_victim(error: Error, rules: &dyn Rules) -> Error {
+    match error.conflict() {
+        Some(Conflict::Deadlock { .. }) => {
+            Conflict::Deadlock { aborts: !rules.has_advisory_lock() }.into()
+        }
+        _ => error,
     }
 }
 
 /// One attempt at a change. A generic closure would need a bound that names a lifetime, and under
 /// such a bound the compiler keeps none of its proofs of `Send`.
-pub(super) type Work<'w, T> = dyn Fn(Transaction) -> BoxFuture<'w, Result<T>> + Send + Sync + 'w;
+pub(super) type Attempt<'w, T> = dyn Fn(Transaction) -> BoxFuture<'w, Result<T>> + Send + Sync + 'w;
 
 /// Cancels a commit, and awaits its own report of the outcome.
 pub(super) async fn cancelling<T>(

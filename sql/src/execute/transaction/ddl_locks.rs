@@ -8,8 +8,7 @@
 //! So a statement that waits for the turn holds up no writer, whom the turn's holder may wait for.
 
 use super::Transaction;
-use crate::execute::Database;
-use crate::postgres::State;
+use crate::execute::session::rules::Rules;
 use crate::query::parsed::Parsed;
 use language::postgres::ddl;
 use language::postgres::parse::Ddl;
@@ -154,34 +153,29 @@ pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
 }
 
 /// Waits until no transaction has DDL.
-pub(crate) async fn await_turn(database: &Database, connection: &State) -> Result<()> {
-    await_turn_with(database, connection, false).await
+pub(crate) async fn await_turn(schema: &Schema, rules: &dyn Rules) -> Result<()> {
+    await_turn_with(schema, rules, false).await
 }
 
 /// A session that `has_locks`, or an advisory one, would close the same cycle again, so as a victim it fails.
-async fn await_turn_with(database: &Database, connection: &State, has_locks: bool) -> Result<()> {
+async fn await_turn_with(schema: &Schema, rules: &dyn Rules, has_locks: bool) -> Result<()> {
     let was_victim = &AtomicBool::new(false);
     let wait = |txn: ReadWrite| async move {
-        if was_victim.load(Relaxed) && (has_locks || connection.advisory.has_any()) {
+        if was_victim.load(Relaxed) && (has_locks || rules.has_advisory_lock()) {
             return Err(Conflict::Deadlock { aborts: false }.into());
         }
-        let taken = database.schema.take_turn(&txn).await;
+        let taken = schema.take_turn(&txn).await;
         let is_victim = |error: &Error| error.state() == SqlState::DeadlockDetected;
         was_victim.store(taken.as_ref().is_err_and(is_victim), Relaxed);
         taken
     };
-    let begin = Begin { waiting: connection.waiting(), ..Begin::default() };
-    database.client.run_as(begin, wait).await.map(drop)
+    let begin = Begin { waiting: rules.waiting(), ..Begin::default() };
+    schema.client().run_as(begin, wait).await.map(drop)
 }
 
 impl Transaction {
     /// Takes the table locks of a statement, and then the turn, if it needs that.
-    pub(super) async fn lock_for(
-        &self,
-        statement: &Ddl,
-        parsed: &Parsed,
-        connection: &State,
-    ) -> Result<Needs> {
+    pub(super) async fn lock_for(&self, statement: &Ddl, parsed: &Parsed) -> Result<Needs> {
         let schema = self.pins.begun.schema();
         self.pins.has_defined.store(true, Relaxed);
         if self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
@@ -212,7 +206,7 @@ impl Transaction {
                 continue;
             }
             self.txn.free_since(since).await?;
-            Box::pin(await_turn_with(connection.own_database(), connection, true)).await?;
+            Box::pin(await_turn_with(schema, parsed.rules(), true)).await?;
             (since, held) = (self.txn.mark(), Held::default());
         }
     }

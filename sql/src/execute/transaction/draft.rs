@@ -86,7 +86,7 @@ impl Transaction {
         notices: &mut Vec<String>,
     ) -> Result<(Transaction, ResultSet)> {
         self.txn.end_statement().await?;
-        parsed.connection().inspect(|connection| connection.note_writer(&self.txn));
+        parsed.rules().note_writer(&self.txn);
         let undo = Undo::new(&self.txn);
         let namesake = Namesake::Stays;
         let mut definer = Definer { transaction: self.clone(), parsed, params, notices, namesake };
@@ -256,10 +256,8 @@ impl Definer<'_> {
         if let Some(Statement::Truncate { tables, cascades, .. }) = parsed.command() {
             Box::pin(self.transaction.lock_to_empty(tables, *cascades, parsed)).await?; // before the turn
         }
-        let needs = match parsed.postgres_ddl().zip(parsed.connection()) {
-            Some((ddl, connection)) => {
-                Box::pin(self.transaction.lock_for(ddl, parsed, connection)).await?
-            }
+        let needs = match parsed.postgres_ddl().filter(|_| parsed.rules().has_postgres_ddl()) {
+            Some(ddl) => Box::pin(self.transaction.lock_for(ddl, parsed)).await?,
             None if self.transaction.temporary.is_some() => {
                 let Transaction { draft, pins, .. } = &self.transaction;
                 let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
@@ -400,7 +398,7 @@ impl Definer<'_> {
                     transaction.pin().schema().formulas(),
                 )
             })?;
-            plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
+            plan.objection.filter(|_| parsed.rules().has_postgres_ddl()).map_or(Ok(()), Err)?;
             notices.extend(plan.notices);
             for change in &plan.changes {
                 transaction.apply(change, zone).await?;

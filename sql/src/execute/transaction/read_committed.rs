@@ -20,14 +20,10 @@ impl Transaction {
         if parsed.shows_schema {
             self.pins.begun.schema().newest().await;
         }
-        let advisory = parsed
-            .connection()
-            .map(|connection| (&connection.advisory, connection.advisory.counts()));
+        let advisory = parsed.rules().advisory_counts();
         for run in 0..RUNS_MAX {
-            if run > 0
-                && let Some((locks, counts)) = &advisory
-            {
-                locks.restore(counts).await;
+            if run > 0 {
+                parsed.rules().restore_advisory(&advisory).await;
             }
             self.txn.end_run(false);
             let at = self.txn.begin_statement(run > 0).await?;
