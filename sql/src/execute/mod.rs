@@ -11,6 +11,7 @@ mod arguments;
 pub mod database;
 pub mod databases;
 pub(crate) mod ddl;
+mod ddl_plan;
 pub(crate) mod dml;
 pub(crate) mod isolation;
 mod locate;

@@ -16,12 +16,12 @@ pub(super) mod create_as;
 mod online;
 pub(crate) mod postgres;
 mod progress;
+mod route;
 pub(crate) mod rules;
 mod savepoints;
 mod schema;
 mod settings;
 pub(crate) mod state;
-mod temporary;
 pub(crate) mod timeout;
 mod universe;
 
@@ -254,9 +254,6 @@ impl Session {
             ) => Box::pin(self.session_command(command)).await,
             _ if self.in_batch() => Box::pin(self.add_to_batch(parsed)).await,
             Ast::Session(command) => Box::pin(self.session_command(command)).await,
-            _ if self.in_transaction() && parsed.changes_schema() => {
-                Box::pin(self.define_inside(parsed, params)).await
-            }
             Ast::Schema(SchemaCommand::ShowJobs) => {
                 Box::pin(show::jobs(&self.database.schema)).await
             }
@@ -273,7 +270,7 @@ impl Session {
             {
                 Box::pin(self.truncate(parsed, params)).await
             }
-            Ast::Schema(_) => Box::pin(self.define_outside(parsed, params)).await,
+            Ast::Schema(_) => Box::pin(self.define(parsed, params)).await,
             Ast::Postgres(command) => {
                 Box::pin(self.postgres_command(command, parsed, params)).await
             }

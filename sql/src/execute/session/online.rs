@@ -1,21 +1,31 @@
-//! The table locks of an online change at the PostgreSQL port (G46).
+//! Runs DDL as an online change, which takes effect in phases while other transactions go on.
 //!
-//! A second transaction holds them until the change takes effect. Earlier writers have then finished,
+//! At the PostgreSQL port, the change also needs table locks (G46). A second transaction holds them until the change takes effect. Earlier writers have then finished,
 //! and later ones run again under the new catalog. The change's job takes no table lock.
 
 use super::timeout::{repeated_victim, within};
 use super::{KeepAlive, Session};
+use crate::execute::ddl_plan::DdlPlan;
+use crate::execute::strict;
 use crate::execute::transaction::ddl_locks::{Held, await_turn, try_turn};
+use crate::parser::{Ast, CreateTableAs, SchemaCommand};
+use crate::query::Params;
+use crate::query::parsed::Parsed;
+use crate::query::result::ResultSet;
 use crate::sessions::Outranking;
 use crate::system::locks::read_soon;
 use futures::future::{Either, select};
+use language::postgres::ddl;
+use language::postgres::parse::Ddl;
 use proto::TxnId;
 use proto::operation::Manner;
 use proto::plant::has_fault;
+use proto::request::Receipt;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
 use tables::catalog::Catalog;
+use tables::change::{Change, CreateTable, Plan};
 use tables::migration::Survey;
 use txn::client::{Begin, ReadWrite, Retryable, Waiting};
 
@@ -48,6 +58,73 @@ impl Drop for TableLocks {
 pub(super) type Wanted<'w> = &'w (dyn Fn(&Arc<Catalog>) -> Option<Survey> + Sync);
 
 impl Session {
+    /// Runs a statement whose route is online. It frees `locks` when the change takes effect.
+    pub(super) async fn define_online(
+        &mut self,
+        plan: &DdlPlan,
+        locks: TableLocks,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        let schema = self.database.schema.clone();
+        let position = match (parsed.statement(), parsed.postgres_ddl()) {
+            (Ast::Schema(SchemaCommand::CreateTableAs(statement)), _) => {
+                return Box::pin(self.create_table_as(statement, &[], true, parsed, params)).await;
+            }
+            (_, Some(Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. })) => {
+                let name = ddl::new_name(&schema.last(), &name.text, parsed.search_path())?;
+                let table =
+                    CreateTable { name, if_not_exists: *if_not_exists, ..CreateTable::default() };
+                let statement = CreateTableAs { table, query: query.clone() };
+                return Box::pin(
+                    self.create_table_as(&statement, columns, *has_data, parsed, params),
+                )
+                .await;
+            }
+            (Ast::Schema(SchemaCommand::DropTable { name, .. }), _) => name.position,
+            _ => None,
+        };
+        let command = self.accept(plan, parsed)?;
+        plan.check_supported()?;
+        if self.database.is_strict_googlesql() {
+            strict::check_change(parsed, &Plan::new(schema.last()), schema.formulas())?;
+        }
+        let applied = self.apply_noted(plan.changes(), std::slice::from_ref(&parsed.text), locks);
+        let receipt = applied.await.map_err(|error| error.at(position))?;
+        Ok(ResultSet::done(command).committed(receipt))
+    }
+
+    pub(super) async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
+        let receipt = self.run_changes(changes, &|| {}, &mut Vec::new()).await?.effective_receipt();
+        self.has_committed(receipt.clone());
+        Ok(receipt)
+    }
+
+    /// Applies changes, and records those with an effect for `SHOW SCHEMA HISTORY`. The record has
+    /// the time of the first, so that a restore to an earlier time has none of them.
+    pub(super) async fn apply_noted(
+        &mut self,
+        changes: &[Change],
+        texts: &[Arc<str>],
+        locks: TableLocks,
+    ) -> Result<Receipt> {
+        let mut commits = Vec::new();
+        let made = self.run_changes(changes, &|| locks.release(), &mut commits).await;
+        let first = commits.first().copied();
+        let (at, count) = match &made {
+            Ok(made) => {
+                (made.from.and(first.or(Some(made.effective_receipt().timestamp))), texts.len())
+            }
+            Err(_) => (first, commits.len().min(texts.len())),
+        };
+        if let Some(at) = at {
+            Box::pin(self.database.note_schema_change(at, texts[..count].join("; "))).await;
+        }
+        let receipt = made?.effective_receipt();
+        self.has_committed(receipt.clone());
+        Ok(receipt)
+    }
+
     /// Locks the tables of an online change, and waits until the turn is free.
     pub(super) async fn lock_online(
         &self,

@@ -1,25 +1,23 @@
-//! The statements of PostgreSQL's dialect that change schemas, databases or whole tables.
+//! The statements of PostgreSQL's dialect that change databases, settings or whole tables.
 
 use super::Session;
 use super::state::Work;
 use super::timeout::{Timer, within};
 use crate::execute::transaction::Transaction;
-use crate::execute::transaction::ddl_locks::{Needs, needs};
 use crate::execute::transaction::truncate;
-use crate::parser::{Ast, CreateTableAs, Name};
+use crate::parser::{Ast, Name};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use language::postgres::ddl;
 use language::postgres::full_name;
-use language::postgres::parse::{Command as Statement, Ddl};
+use language::postgres::parse::Command as Statement;
 use proto::locking::TableMode;
 use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::catalog::Dialect;
 use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::clauses::{Deferral, in_schema_of};
-use tables::change::{Change, CreateTable};
 use tables::migration::Survey;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -34,8 +32,8 @@ impl Session {
         self.notices.clear();
         match command {
             Statement::Nothing => Ok(ResultSet::done(Command::Set)),
-            Statement::Truncate { restarts: true, .. } => {
-                self.define_atomically(parsed, params).await
+            Statement::Ddl(_) | Statement::Truncate { restarts: true, .. } => {
+                self.define(parsed, params).await
             }
             Statement::Truncate { tables, cascades, .. } => {
                 self.truncate_all(self.timer(), tables, *cascades, parsed).await
@@ -64,8 +62,6 @@ impl Session {
             Statement::SetForDatabase { database, name, value } => {
                 self.set_for_database(database.as_ref(), name, value.as_deref()).await
             }
-            Statement::Ddl(_) if self.in_transaction() => Err(in_block()),
-            Statement::Ddl(_) => self.define_outside(parsed, params).await,
             Statement::DiscardTemporary => {
                 self.discard_temporary().map(|()| ResultSet::done(Command::Set))
             }
@@ -92,70 +88,17 @@ impl Session {
         crate::execute::show::variable(name, value.into())
     }
 
-    /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).
-    pub(super) async fn define(
-        &mut self,
-        ddl: &Ddl,
-        parsed: &Parsed,
-        params: &Params,
-    ) -> Result<ResultSet> {
-        if self.database.is_strict() {
-            crate::execute::strict::check_postgres(parsed, &*self.database.catalog().await)?;
-        }
-        let is_fenced = !parsed.is_concurrent() && self.rules.has_advisory_lock();
-        let needs_draft = matches!(
-            ddl,
-            Ddl::Temporary(..)
-                | Ddl::Refresh { .. }
-                | Ddl::CreateTableAs { materialized: Some(_), .. }
-        );
-        if is_fenced || needs_draft || ddl.steps().len() > 1 {
-            return self.define_atomically(parsed, params).await;
-        }
-        let (schema, path) = (self.database.schema.clone(), parsed.search_path());
-        let plan = |catalog: &Catalog| {
-            crate::query::stack::parsing(|| {
-                ddl::plan_in(parsed.zone(), ddl, catalog, path, schema.formulas())
-            })
-        };
-        // No stored row can refuse a removal or a grant. A partial index is built online.
-        let is_partial = matches!(ddl, Ddl::CreateIndex(index) if is_ordinary(index));
-        let is_atomic = |changes: &[Change]| {
-            changes.len() > 1 && !is_partial && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_))
-                || changes.iter().any(Change::needs_transaction)
-        };
-        let wanted = |catalog: &Arc<Catalog>| match needs(ddl, parsed, catalog, &schema) {
-            Needs::Turn(survey) if matches!(ddl, Ddl::CreateTableAs { .. }) => Some(survey),
-            Needs::Turn(survey) if !plan(catalog).is_ok_and(|plan| is_atomic(&plan.changes)) => {
-                Some(survey)
-            }
-            _ => None,
-        };
-        let locks = Box::pin(self.lock_online(&wanted, parsed.is_concurrent())).await?;
-        let catalog = schema.newest().await;
-        if let Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. } = ddl {
-            let name = ddl::new_name(&catalog, &name.text, path)?;
-            let table =
-                CreateTable { name, if_not_exists: *if_not_exists, ..CreateTable::default() };
-            let statement = CreateTableAs { table, query: query.clone() };
-            return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
-        }
-        let ddl::Plan { changes, notices, objection } = plan(&catalog)?;
-        if is_atomic(&changes) {
-            locks.release();
-            return self.define_atomically(parsed, params).await;
-        }
-        objection.filter(|_| parsed.rules().has_postgres_ddl()).map_or(Ok(()), Err)?;
-        self.notices = notices;
-        let Some(last) = changes.last() else { return Ok(ResultSet::done(Command::Alter)) };
-        if self.rules.has_postgres_ddl()
-            && matches!(needs(ddl, parsed, &catalog, &schema), Needs::Nothing(_))
+    /// Drops all temporary tables.
+    pub(crate) fn discard_temporary(&mut self) -> Result<()> {
+        if self.draft().is_some()
+            || self.in_transaction() && self.database.temporary_tables().is_some()
         {
-            return Ok(ResultSet::done(Command::of(last)));
+            return Err(Error::unsupported(
+                "DISCARD TEMP is not supported in a transaction with DDL or temporary tables",
+            ));
         }
-        self.check_supported(last).await?;
-        let receipt = self.apply_noted(&changes, std::slice::from_ref(&parsed.text), locks).await?;
-        Ok(ResultSet::done(Command::of(last)).committed(receipt))
+        self.database.temporary.iter().for_each(|temporary| temporary.keep(Default::default()));
+        Ok(())
     }
 
     /// `SET CONSTRAINTS`. No names mean all.
@@ -324,10 +267,4 @@ pub(crate) fn in_block() -> Error {
     SqlState::ActiveSqlTransaction
         .error("this statement cannot run inside a transaction block")
         .with_hint("Run the statement by itself, in autocommit mode.")
-}
-
-/// Whether an index is neither unique nor on an expression.
-fn is_ordinary(index: &tables::change::CreateIndex) -> bool {
-    let mut parts = index.clauses.shape.iter().flat_map(|shape| &shape.parts);
-    !index.unique && parts.all(|part| part.expression.is_none())
 }

@@ -1,23 +1,21 @@
-//! Schema changes.
+//! Runs DDL: `ddl_plan.rs` plans it, `route.rs` chooses an executor, and `online.rs` has the one for
+//! online changes. This file has the other, which makes DDL a part of a transaction.
 
-use super::online::TableLocks;
+use super::postgres::in_block;
+use super::route::{Route, Situation, WithTemporary, route};
 use super::state::Work;
 use super::timeout::{Timer, repeated_victim, within};
 use super::{Session, state_error};
-use crate::execute::strict;
-use crate::execute::transaction::ddl_locks::await_turn;
-use crate::parser::Ast;
-use crate::parser::Characteristics;
-use crate::parser::SchemaCommand;
+use crate::execute::ddl_plan::{DdlPlan, Planner};
+use crate::execute::strict::check_postgres;
+use crate::parser::{Ast, Characteristics, SchemaCommand};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
-use proto::request::Receipt;
+use language::googlesql::strict::refusal;
 use std::sync::Arc;
-use tables::Error;
 use tables::Result;
 use tables::catalog::Catalog;
-use tables::change::{Change, Plan};
 use txn::client::Retryable;
 
 /// How often a statement with a transaction of its own runs again after an abort.
@@ -38,46 +36,108 @@ impl Session {
         }
     }
 
-    /// Waits until no transaction has DDL. A client can end this wait, but not an online change.
-    pub(super) async fn await_turn(&self) -> Result<()> {
-        if !self.rules.has_postgres_ddl() {
-            return Ok(());
-        }
-        within(&self.ddl_timer(), Box::pin(await_turn(&self.database.schema, &*self.rules))).await
-    }
-
     /// The timer for DDL that begins now.
     pub(super) fn ddl_timer(&self) -> Timer {
         self.rules.timer().unwrap_or_else(|| self.timer())
     }
 
-    /// Runs DDL in the open transaction (G27).
-    pub(super) async fn define_inside(
-        &mut self,
-        parsed: &Parsed,
-        params: &Params,
-    ) -> Result<ResultSet> {
-        if !self.database.has_atomic_ddl() {
-            return Err(state_error(
-                "in strict mode, the schema cannot change inside a transaction",
-            )
-            .with_hint("run COMMIT or ROLLBACK first"));
+    /// Runs a statement of DDL in either dialect.
+    pub(super) async fn define(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        self.check_ddl_allowed(parsed).await?;
+        let planner = &Planner::new(parsed, self.database.schema.clone());
+        let situation = &self.situation(parsed).await;
+        let (plan, locks) = if self.in_transaction() {
+            let catalog = self.draft().unwrap_or_else(|| self.database.schema.last());
+            (planner.plan(&catalog), Default::default())
+        } else {
+            // A wait for the locks of an online change can end with another catalog, and another route.
+            let wanted = |catalog: &Arc<Catalog>| {
+                let plan = planner.plan(catalog);
+                (route(&plan, situation) == Route::Online).then(|| plan.survey.clone())
+            };
+            let locks = Box::pin(self.lock_online(&wanted, parsed.is_concurrent())).await?;
+            (planner.plan(&self.database.schema.newest().await), locks)
+        };
+        match route(&plan, situation) {
+            Route::Nothing => self.accept(&plan, parsed).map(ResultSet::done),
+            Route::Online => Box::pin(self.define_online(&plan, locks, parsed, params)).await,
+            Route::Transactional => {
+                drop(locks);
+                Box::pin(self.define_atomically(planner, params)).await
+            }
         }
-        self.define_atomically(parsed, params).await
+    }
+
+    /// Refuses DDL that no route can run in this database, or at this point of the session.
+    async fn check_ddl_allowed(&self, parsed: &Parsed) -> Result<()> {
+        let is_postgres = parsed.postgres_ddl().is_some();
+        if self.in_transaction() {
+            if is_postgres && parsed.is_concurrent() {
+                return Err(in_block());
+            }
+            if parsed.changes_schema() && !self.database.has_atomic_ddl() {
+                let message = "in strict mode, the schema cannot change inside a transaction";
+                return Err(state_error(message).with_hint("run COMMIT or ROLLBACK first"));
+            }
+            return Ok(());
+        }
+        match parsed.statement() {
+            _ if !self.database.is_strict() => Ok(()),
+            Ast::Schema(SchemaCommand::Creation(creation)) => {
+                let what = if creation.is_temporary { "TEMP" } else { "OR REPLACE" };
+                Err(refusal(format!("CREATE {what} TABLE"), "write CREATE TABLE and DROP TABLE"))
+            }
+            _ if is_postgres => check_postgres(parsed, &*self.database.catalog().await),
+            _ => Ok(()),
+        }
+    }
+
+    async fn situation(&self, parsed: &Parsed) -> Situation {
+        if self.in_transaction() {
+            return Situation { in_transaction: true, ..Situation::default() };
+        }
+        let mut temporary = None;
+        if self.database.temporary_tables().is_some() {
+            let catalog = self.database.catalog().await;
+            let plan = DdlPlan::new(parsed, &catalog, self.database.schema.formulas());
+            temporary = Some(WithTemporary { catalog, plan });
+        }
+        Situation {
+            in_transaction: false,
+            is_fenced: self.rules.has_advisory_lock() && !parsed.is_concurrent(),
+            skips_idle_changes: self.rules.has_postgres_ddl(),
+            temporary,
+        }
+    }
+
+    /// Fails if the statement could not be planned. Otherwise keeps its notices, and returns its tag.
+    pub(super) fn accept(&mut self, plan: &DdlPlan, parsed: &Parsed) -> Result<Command> {
+        let planned = plan.planned.as_ref().map_err(Clone::clone)?;
+        if let Some(objection) = &planned.objection
+            && parsed.rules().has_postgres_ddl()
+        {
+            return Err(objection.clone());
+        }
+        self.notices.clone_from(&planned.notices);
+        // In GoogleSQL, the plan may add changes to the one that the statement names.
+        Ok(match parsed.schema_change() {
+            Some(named) => Command::of(&named),
+            None => planned.changes.last().map_or(Command::Alter, Command::of),
+        })
     }
 
     /// Runs DDL in the open transaction, or in one of its own.
-    pub(super) async fn define_atomically(
+    async fn define_atomically(
         &mut self,
-        parsed: &Parsed,
+        planner: &Planner<'_>,
         params: &Params,
     ) -> Result<ResultSet> {
-        if parsed.creates_temporary() && self.database.temporary.is_none() {
+        if planner.parsed.creates_temporary() && self.database.temporary.is_none() {
             self.database = self.database.with_own_temporary();
         }
         let timer = self.ddl_timer();
         if self.in_transaction() {
-            return self.add_to_draft(&timer, parsed, params).await;
+            return self.add_to_draft(&timer, planner, params).await;
         }
         // If the caller leaves, the end of this session rolls the transaction back.
         let mut own = Session { rules: self.rules.clone(), ..self.successor() };
@@ -86,7 +146,7 @@ impl Session {
         loop {
             own.begin(Characteristics { level, ..Characteristics::default() })?;
             let attempt = async {
-                let result = own.add_to_draft(&timer, parsed, params).await?;
+                let result = own.add_to_draft(&timer, planner, params).await?;
                 own.commit_until(timer.clone()).await.map(|_| result)
             };
             let result = Box::pin(attempt).await;
@@ -107,7 +167,7 @@ impl Session {
     async fn add_to_draft(
         &mut self,
         timer: &Timer,
-        parsed: &Parsed,
+        planner: &Planner<'_>,
         params: &Params,
     ) -> Result<ResultSet> {
         self.notices.clear();
@@ -121,81 +181,11 @@ impl Session {
             transaction.temporary = Some(temporary.clone());
         }
         let defined =
-            within(timer, Box::pin(transaction.define(parsed, params, &mut self.notices))).await;
+            within(timer, Box::pin(transaction.define(planner, params, &mut self.notices))).await;
         let result = defined.map(|(next, result)| {
             **transaction = next;
             result
         });
         self.fail_on_abort(result).await
-    }
-
-    pub(super) async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
-        if self.rules.has_advisory_lock() {
-            return Box::pin(self.define_atomically(parsed, &crate::query::NO_PARAMS)).await;
-        }
-        self.check_idle()?;
-        self.await_turn().await?;
-        let change = parsed.schema_change();
-        let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
-        self.check_supported(&change).await?;
-        let schema = &self.database.schema;
-        if self.database.is_strict_googlesql() {
-            strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
-        }
-        let tag = Command::of(&change);
-        let position = match parsed.statement() {
-            Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
-            _ => None,
-        };
-        let changes = parsed.schema_changes(&*schema.newest().await)?;
-        let applied = self
-            .apply_noted(&changes, std::slice::from_ref(&parsed.text), TableLocks::default())
-            .await;
-        let receipt = applied.map_err(|error| error.at(position))?;
-        Ok(ResultSet::done(tag).committed(receipt))
-    }
-
-    pub(super) async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
-        let receipt = self.run_changes(changes, &|| {}, &mut Vec::new()).await?.effective_receipt();
-        self.has_committed(receipt.clone());
-        Ok(receipt)
-    }
-
-    /// Applies changes, and records those with an effect for `SHOW SCHEMA HISTORY`. The record has
-    /// the time of the first, so that a restore to an earlier time has none of them.
-    pub(super) async fn apply_noted(
-        &mut self,
-        changes: &[Change],
-        texts: &[Arc<str>],
-        locks: TableLocks,
-    ) -> Result<Receipt> {
-        let mut commits = Vec::new();
-        let made = self.run_changes(changes, &|| locks.release(), &mut commits).await;
-        let first = commits.first().copied();
-        let (at, count) = match &made {
-            Ok(made) => {
-                (made.from.and(first.or(Some(made.effective_receipt().timestamp))), texts.len())
-            }
-            Err(_) => (first, commits.len().min(texts.len())),
-        };
-        if let Some(at) = at {
-            Box::pin(self.database.note_schema_change(at, texts[..count].join("; "))).await;
-        }
-        let receipt = made?.effective_receipt();
-        self.has_committed(receipt.clone());
-        Ok(receipt)
-    }
-
-    /// Refuses a new view or function that Meridian cannot run. Only a batch accepts one.
-    pub(super) async fn check_supported(&self, change: &Change) -> Result<()> {
-        let Some(name) = change.declared_text() else { return Ok(()) };
-        let schema = &self.database.schema;
-        let before = schema.newest().await;
-        let mut plan = Plan::new(before.clone());
-        plan.add(change, schema.formulas())?;
-        let catalog = plan.catalog()?;
-        let former = before.objects.find(name);
-        let declared = catalog.objects.find(name).filter(|new| Some(*new) != former);
-        declared.map_or(Ok(()), |object| schema.formulas().resolve(&catalog, object).map(drop))
     }
 }

@@ -8,111 +8,19 @@
 //! So a statement that waits for the turn holds up no writer, whom the turn's holder may wait for.
 
 use super::Transaction;
+use crate::execute::ddl_plan::{DdlPlan, Needs, Planner};
 use crate::execute::session::rules::Rules;
-use crate::query::parsed::Parsed;
-use language::postgres::ddl;
-use language::postgres::parse::Ddl;
 use proto::Conflict;
 use proto::locking::TableMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use tables::catalog::{Catalog, TEMPORARY_IDS};
-use tables::change::Change;
 use tables::lease::Schema;
 use tables::migration::{Migration, Survey};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use txn::client::{Begin, Mark, ReadWrite};
-
-/// What a statement needs.
-pub(crate) enum Needs {
-    /// It changes nothing, and gives these notices.
-    Nothing(Vec<String>),
-    /// It changes only temporary tables.
-    Temporary,
-    /// It needs these locks, and then the turn.
-    Turn(Survey),
-}
-
-impl Needs {
-    /// Whether the statement changes a temporary table, and perhaps others.
-    pub fn has_temporary(&self) -> bool {
-        match self {
-            Needs::Nothing(_) => false,
-            Needs::Temporary => true,
-            Needs::Turn(survey) => survey.tables.iter().any(|id| TEMPORARY_IDS.contains(id)),
-        }
-    }
-}
-
-/// Like [`needs`], in either dialect.
-pub(crate) fn needs_in(parsed: &Parsed, catalog: &Arc<Catalog>, schema: &Schema) -> Needs {
-    if let Some(statement) = parsed.postgres_ddl() {
-        return needs(statement, parsed, catalog, schema);
-    }
-    let mut survey = Survey::default();
-    let changes = parsed.schema_changes(catalog);
-    // An invalid statement fails again when it runs.
-    let added = changes.and_then(|changes| survey.add(catalog, &changes, schema.formulas()));
-    // While a table is hidden, taking the turn would fail first, with another reason.
-    let is_idle = catalog.any_hidden().is_some()
-        && parsed.schema_change().is_some_and(|change| !matches!(change, Change::CreateTable(_)))
-        && (added.is_err() || !survey.has_effect);
-    if parsed.creates_temporary() || survey.has_only_temporary() || is_idle {
-        Needs::Temporary
-    } else {
-        Needs::Turn(survey)
-    }
-}
-
-/// Plans a statement without running it. One that fails needs the turn, whose holder may cure that.
-pub(crate) fn needs(
-    statement: &Ddl,
-    parsed: &Parsed,
-    catalog: &Arc<Catalog>,
-    schema: &Schema,
-) -> Needs {
-    let (mut survey, mut notices, mut is_valid) = (Survey::default(), Vec::new(), true);
-    let (planned, is_new_temporary) = match statement {
-        Ddl::Temporary(creation, _) if matches!(**creation, Ddl::CreateTable(_)) => {
-            (&**creation, true)
-        }
-        Ddl::Temporary(..) => return Needs::Temporary,
-        Ddl::CreateTableAs { .. } | Ddl::Refresh { .. } => return Needs::Turn(survey),
-        other => (other, false),
-    };
-    for step in planned.steps() {
-        let added = crate::query::stack::parsing(|| {
-            let plan = ddl::plan_in(
-                parsed.zone(),
-                &step,
-                catalog,
-                parsed.search_path(),
-                schema.formulas(),
-            )?;
-            plan.objection.map_or(Ok(()), Err)?;
-            notices.extend(plan.notices);
-            survey.add(catalog, &plan.changes, schema.formulas())
-        });
-        is_valid &= added.is_ok();
-    }
-    if let Ddl::AlterTable { name, .. } = statement
-        && let Some(table) = parsed.table_name(catalog, name).ok().and_then(|of| catalog.find(&of))
-        && !is_valid
-    {
-        survey.tables.insert(table.id());
-        survey.lock(table, TableMode::AccessExclusive);
-    }
-    if is_new_temporary && survey.locks.is_empty() || survey.has_only_temporary() {
-        Needs::Temporary
-    } else if is_valid && !survey.has_effect {
-        Needs::Nothing(notices)
-    } else {
-        Needs::Turn(survey)
-    }
-}
 
 /// A statement frees its table locks while it waits for the turn, so another may take the turn first.
 /// After so many misses, it keeps them and queues.
@@ -174,16 +82,10 @@ async fn await_turn_with(schema: &Schema, rules: &dyn Rules, has_locks: bool) ->
 }
 
 impl Transaction {
-    /// Takes the table locks of a statement, and then the turn, if it needs that.
-    pub(super) async fn lock_for(&self, statement: &Ddl, parsed: &Parsed) -> Result<Needs> {
+    /// Takes the table locks of a statement, and then the turn, if it needs that. Returns its plan for the
+    /// catalog after these waits.
+    pub(super) async fn lock_for(&self, planner: &Planner<'_>) -> Result<Arc<DdlPlan>> {
         let schema = self.pins.begun.schema();
-        self.pins.has_defined.store(true, Relaxed);
-        if self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
-            return Ok(match needs(statement, parsed, self.catalog(), schema) {
-                Needs::Temporary => Needs::Temporary,
-                _ => Needs::Turn(Survey::default()),
-            });
-        }
         let (mut since, mut held, mut misses) = (self.txn.mark(), Held::default(), 0);
         loop {
             let mut catalog = schema.newest().await;
@@ -192,13 +94,15 @@ impl Transaction {
             } else if let Some(temporary) = &self.temporary {
                 catalog = temporary.tables().over(&catalog)?;
             }
-            let needs = needs(statement, parsed, &catalog, schema);
-            let Needs::Turn(survey) = &needs else { return Ok(needs) };
-            if held.complete(&self.txn, survey).await? {
+            let plan = planner.plan(&catalog);
+            if plan.needs != Needs::Turn {
+                return Ok(plan);
+            }
+            if held.complete(&self.txn, &plan.survey).await? {
                 continue;
             }
             if held.is_empty() || try_turn(schema, &self.txn).await? {
-                return Ok(needs);
+                return Ok(plan);
             }
             misses += 1;
             if misses > MISSES_MAX {
@@ -206,7 +110,7 @@ impl Transaction {
                 continue;
             }
             self.txn.free_since(since).await?;
-            Box::pin(await_turn_with(schema, parsed.rules(), true)).await?;
+            Box::pin(await_turn_with(schema, planner.parsed.rules(), true)).await?;
             (since, held) = (self.txn.mark(), Held::default());
         }
     }

@@ -1,7 +1,7 @@
 //! Runs DDL as a part of a transaction, in both dialects (G27, G29).
 
-use super::ddl_locks::{Needs, needs_in};
 use super::{Transaction, Undo, Writes};
+use crate::execute::ddl_plan::{Form, Needs, Planner, plan_step};
 use crate::execute::session::create_as::{creation, for_rows};
 use crate::parser::{Ast, CreateTableAs, Creation, Name, SchemaCommand};
 use crate::query::parsed::Parsed;
@@ -11,6 +11,7 @@ use language::postgres::ddl;
 use language::postgres::parse::{Alteration, Command as Statement, Ddl, ObjectClass};
 use language::postgres::texts::with_schema;
 use proto::request::Receipt;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use tables::ErrorKind;
 use tables::catalog::clauses::Materialized;
@@ -59,6 +60,7 @@ impl Clone for Draft {
 /// One statement at work.
 struct Definer<'d> {
     transaction: Transaction,
+    planner: &'d Planner<'d>,
     parsed: &'d Parsed,
     params: &'d Params,
     notices: &'d mut Vec<String>,
@@ -81,15 +83,17 @@ impl Transaction {
     /// Runs DDL, and returns the handle with the new schema. After an error, this one is unchanged.
     pub(crate) async fn define(
         &self,
-        parsed: &Parsed,
+        planner: &Planner<'_>,
         params: &Params,
         notices: &mut Vec<String>,
     ) -> Result<(Transaction, ResultSet)> {
+        let parsed = planner.parsed;
         self.txn.end_statement().await?;
         parsed.rules().note_writer(&self.txn);
         let undo = Undo::new(&self.txn);
         let namesake = Namesake::Stays;
-        let mut definer = Definer { transaction: self.clone(), parsed, params, notices, namesake };
+        let mut definer =
+            Definer { transaction: self.clone(), planner, parsed, params, notices, namesake };
         match Box::pin(definer.run()).await {
             Ok(result) => {
                 self.written.set(self.txn.bytes_in_memory())?;
@@ -256,34 +260,56 @@ impl Definer<'_> {
         if let Some(Statement::Truncate { tables, cascades, .. }) = parsed.command() {
             Box::pin(self.transaction.lock_to_empty(tables, *cascades, parsed)).await?; // before the turn
         }
-        let needs = match parsed.postgres_ddl().filter(|_| parsed.rules().has_postgres_ddl()) {
-            Some(ddl) => Box::pin(self.transaction.lock_for(ddl, parsed)).await?,
-            None if self.transaction.temporary.is_some() => {
-                let Transaction { draft, pins, .. } = &self.transaction;
-                let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
-                match needs_in(parsed, pin.catalog(), pin.schema()) {
-                    Needs::Temporary => Needs::Temporary,
-                    idle @ Needs::Nothing(_) if pin.catalog().any_hidden().is_some() => idle,
-                    _ => Needs::Turn(Default::default()),
-                }
-            }
-            None => Needs::Turn(Default::default()),
+        let is_temporary = match self.lock().await? {
+            Needs::Nothing => return Ok(ResultSet::done(Command::Alter)),
+            needs => needs == Needs::Temporary,
         };
-        if let Needs::Nothing(notices) = needs {
-            self.notices.extend(notices);
-            return Ok(ResultSet::done(Command::Alter));
-        }
-        let is_temporary = matches!(needs, Needs::Temporary);
         let draft = self.transaction.draft_for(is_temporary).await?;
         draft.texts.extend((!is_temporary).then(|| parsed.text.clone()));
         match (parsed.statement(), parsed.command()) {
-            (_, Some(Statement::Ddl(ddl))) => self.postgres(ddl).await,
+            (_, Some(Statement::Ddl(ddl))) => {
+                let plan = self.planner.plan(self.transaction.catalog());
+                if !matches!(plan.form, Form::Changes | Form::AtomicChanges) {
+                    return self.postgres(ddl).await;
+                }
+                let last = self.apply_step(plan.planned.as_ref().map_err(Error::clone)?).await?;
+                Ok(ResultSet::done(last.unwrap_or(Command::Alter)))
+            }
             (_, Some(Statement::Truncate { tables, cascades, .. })) => {
                 self.restart(tables, *cascades).await
             }
             (Ast::Schema(SchemaCommand::Creation(creation)), _) => self.create(creation).await,
             _ => self.googlesql(parsed).await,
         }
+    }
+
+    /// Takes the locks that come before the draft, and returns what else the statement needs. If that is
+    /// nothing, it has given its notices.
+    async fn lock(&mut self) -> Result<Needs> {
+        let Definer { transaction, planner, parsed, .. } = self;
+        let plan = if parsed.postgres_ddl().is_some() && parsed.rules().has_postgres_ddl() {
+            transaction.pins.has_defined.store(true, Relaxed);
+            if transaction.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
+                let is_temporary = planner.plan(transaction.catalog()).needs == Needs::Temporary;
+                return Ok(if is_temporary { Needs::Temporary } else { Needs::Turn });
+            }
+            Box::pin(transaction.lock_for(planner)).await?
+        } else if transaction.temporary.is_some() {
+            let Transaction { draft, pins, .. } = &*transaction;
+            let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
+            let plan = planner.plan(pin.catalog());
+            // Without table locks, only the turn shows that the catalog is current.
+            if plan.needs == Needs::Nothing && pin.catalog().any_hidden().is_none() {
+                return Ok(Needs::Turn);
+            }
+            plan
+        } else {
+            return Ok(Needs::Turn);
+        };
+        if let (Needs::Nothing, Ok(planned)) = (plan.needs, &plan.planned) {
+            self.notices.extend_from_slice(&planned.notices);
+        }
+        Ok(plan.needs)
     }
 
     async fn googlesql(&mut self, parsed: &Parsed) -> Result<ResultSet> {
@@ -384,28 +410,30 @@ impl Definer<'_> {
         Ok(result)
     }
 
+    /// Plans and applies each step of a statement.
     async fn planned(&mut self, ddl: &Ddl) -> Result<ResultSet> {
-        let Definer { transaction, parsed, notices, .. } = self;
-        let zone = parsed.zone().map(scalar::Zone::name);
         let mut command = Command::Alter;
         for step in ddl.steps() {
-            let plan = crate::query::stack::parsing(|| {
-                ddl::plan_in(
-                    parsed.zone(),
-                    &step,
-                    transaction.catalog(),
-                    parsed.search_path(),
-                    transaction.pin().schema().formulas(),
-                )
-            })?;
-            plan.objection.filter(|_| parsed.rules().has_postgres_ddl()).map_or(Ok(()), Err)?;
-            notices.extend(plan.notices);
-            for change in &plan.changes {
-                transaction.apply(change, zone).await?;
-                command = Command::of(change);
-            }
+            let (catalog, schema) = (self.transaction.catalog(), self.transaction.pin().schema());
+            let plan = plan_step(&step, self.parsed, catalog, schema.formulas())?;
+            command = self.apply_step(&plan).await?.unwrap_or(command);
         }
         Ok(ResultSet::done(command))
+    }
+
+    /// Applies the changes of one step, and returns the tag of the last.
+    async fn apply_step(&mut self, step: &ddl::Plan) -> Result<Option<Command>> {
+        if let Some(objection) = &step.objection
+            && self.parsed.rules().has_postgres_ddl()
+        {
+            return Err(objection.clone());
+        }
+        self.notices.extend_from_slice(&step.notices);
+        let zone = self.parsed.zone().map(scalar::Zone::name);
+        for change in &step.changes {
+            self.transaction.apply(change, zone).await?;
+        }
+        Ok(step.changes.last().map(Command::of))
     }
 
     /// `CREATE TABLE … AS`. The first columns get the `names`.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What statements would do to a catalog.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Survey {
     /// The existing tables to lock, by their ids.
     pub locks: BTreeMap<u32, (Arc<Table>, TableMode)>,
