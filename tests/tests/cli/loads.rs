@@ -128,6 +128,14 @@ fn every_copy_is_atomic_and_refuses_stored_keys() {
 }
 
 #[test]
+fn a_table_is_no_option_whatever_its_name() {
+    let universe = Universe::with(1, "CREATE DATABASE p DIALECT POSTGRESQL");
+    universe.file("t.json", r#"{"k": 7}"#);
+    let load = "USE p; CREATE TABLE \"--\" (k int PRIMARY KEY);\n\\copy \"--\" from t.json\n";
+    assert!(script(&universe, &format!("{load}SELECT k FROM \"--\";")).ok().ends_with("k\n7\n"));
+}
+
+#[test]
 fn a_line_with_a_separator_is_no_comment() {
     let universe = Universe::with(1, TABLE);
     import(&universe, "k,v\n# checked by hand\n2,new\n", &[]).ok();

@@ -227,7 +227,7 @@ async fn atomically<T>(
 }
 
 fn import_options(table: &str, words: Vec<String>) -> Result<Options, ShellError> {
-    let table = ["--table".to_owned(), table.to_owned()];
+    let table = [format!("--table={table}")];
     let parsed = Copy::try_parse_from(table.into_iter().chain(words));
     parsed.map(|copy| copy.options).map_err(|mut error| {
         // The usage would describe `meridian import`, and the shell prints its own prefix.
