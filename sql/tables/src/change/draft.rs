@@ -27,6 +27,9 @@ pub struct Draft<'c> {
     pub(super) catalog: Base<'c>,
     /// The changed definitions, keyed by table id. `None` means that the table is dropped.
     changed: BTreeMap<u32, Option<Definition>>,
+    /// Every name that a changed table or one of its indexes has had, in lower case. Without it, each
+    /// statement of a batch would search all tables that the earlier ones have created.
+    changed_names: BTreeSet<String>,
     /// The changed views, sequences, named schemas and roles, keyed by id. `None` means that the
     /// object is dropped.
     pub(super) objects: BTreeMap<u32, Option<Object>>,
@@ -69,6 +72,7 @@ impl<'c> Draft<'c> {
         Draft {
             catalog,
             changed: BTreeMap::new(),
+            changed_names: BTreeSet::new(),
             objects: BTreeMap::new(),
             continued: BTreeSet::new(),
             time_zone: None,
@@ -90,7 +94,10 @@ impl<'c> Draft<'c> {
         for id in ids {
             let [old, new] =
                 [&self.catalog, later].map(|of| of.by_id(*id).map(|table| table.definition()));
-            self.changed.extend((old != new).then(|| (*id, new.cloned())));
+            if old != new {
+                self.changed_names.extend(new.into_iter().flat_map(names_of));
+                self.changed.insert(*id, new.cloned());
+            }
             let [old, new] = [&self.catalog, later].map(|of| of.objects.by_id(*id));
             self.objects.extend((old != new).then(|| (*id, new.cloned())));
         }
@@ -99,6 +106,7 @@ impl<'c> Draft<'c> {
     /// Discards all changes.
     pub(super) fn reset(&mut self) {
         self.changed.clear();
+        self.changed_names.clear();
         self.objects.clear();
         self.continued.clear();
         self.time_zone = None;
@@ -410,13 +418,19 @@ impl<'c> Draft<'c> {
         }
     }
 
+    /// The changed tables, unless none of them or their indexes can have this name.
+    fn changed_with(&self, name: &str) -> impl Iterator<Item = &Definition> {
+        let may_have_it = self.changed_names.contains(&name.to_lowercase());
+        may_have_it.then(|| self.changed.values().flatten()).into_iter().flatten()
+    }
+
     /// Looks up a table's current definition by name.
     pub(super) fn find(&self, name: &str) -> Option<&Definition> {
         let is_named = |table: &&Definition| {
             let mut names = table.synonyms.iter().chain([&table.name]);
             names.any(|own| own.is_same_name(name))
         };
-        if let Some(changed) = self.changed.values().flatten().find(is_named) {
+        if let Some(changed) = self.changed_with(name).find(is_named) {
             return Some(changed);
         }
         let table = self.catalog.find(name)?.definition();
@@ -438,7 +452,7 @@ impl<'c> Draft<'c> {
             let mut written = table.indexes.iter().filter(|index| index.is_written());
             written.any(|index| index.is_named(name))
         };
-        if let Some(changed) = self.changed.values().flatten().find(|table| has(table)) {
+        if let Some(changed) = self.changed_with(name).find(|table| has(table)) {
             return Some(changed);
         }
         let table = self.catalog.table_of_index(name)?.definition();
@@ -473,6 +487,7 @@ impl<'c> Draft<'c> {
             table.indexes.retain(Index::is_written); // there are no entries to delete
         }
         table.prune();
+        self.changed_names.extend(names_of(&table));
         let previous = self.changed.insert(id, Some(table)).flatten();
         self.replaced.entry(id).or_insert(previous);
     }
@@ -480,6 +495,13 @@ impl<'c> Draft<'c> {
     pub(super) fn remove(&mut self, id: u32) {
         self.changed.insert(id, None);
     }
+}
+
+/// The names and synonyms of a table and its indexes, in lower case.
+fn names_of(table: &Definition) -> impl Iterator<Item = String> {
+    let of_indexes =
+        table.indexes.iter().flat_map(|index| index.synonym.iter().chain([&index.name]));
+    table.synonyms.iter().chain([&table.name]).chain(of_indexes).map(|name| name.to_lowercase())
 }
 
 /// Rejects the names `information_schema` and `spanner_sys`, which belong to system schemas.
