@@ -25,6 +25,8 @@ DATABASES = [f"schedules{number}" for number in range(10_000)]
 class Verdict:
     kind: str
     text: str = ""
+    # Whether the statement may have met a lock that an ended transaction was still freeing.
+    may_be_early: bool = False
 
 
 def compare(expected: Run, found: Run) -> Verdict:
@@ -37,7 +39,8 @@ def compare(expected: Run, found: Run) -> Verdict:
                 return Verdict(tolerance.__name__)
         for session in sessions:
             return Verdict(DIFFERS, f"`{session}: {right.running[session].sql}` gives {own.outcome(session)}, "
-                                    f"not {right.outcome(session)}")
+                                    f"not {right.outcome(session)}",
+                           may_be_early=right.running[session].sql.endswith(("NOWAIT", "SKIP LOCKED")))
     if expected.tables != found.tables:
         return Verdict(DIFFERS, f"the tables end as {found.tables}, not {expected.tables}")
     return Verdict(AGREES)
@@ -68,7 +71,11 @@ class Pair:
     def judge(self, schedule: Schedule) -> tuple[Verdict, Run]:
         expected = self.reference.play(schedule)
         try:
-            return compare(expected, self.subject.play(schedule)), expected
+            verdict = compare(expected, self.subject.play(schedule))
+            # Other groups free their locks a moment after the answer. A fault shows again.
+            if verdict.may_be_early and self.subject.spreads:
+                verdict = compare(expected, self.subject.play(schedule))
+            return verdict, expected
         except (Stuck, RuntimeError, OSError) as error:
             self.subject.close()
             self.subject = Stage(self.addresses, DATABASES.pop(), is_postgres=False)
