@@ -2,12 +2,14 @@
 //! other databases' protocols need both.
 
 use super::database::Database;
+use super::newer_catalogs::retry_with_newer;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::sessions::{Doing, Interface};
 use crate::system::attempts::Commit;
 use futures::future::BoxFuture;
 use proto::claim::Claim;
 use proto::request::{Age, LockMode, Receipt};
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
@@ -129,13 +131,8 @@ impl Transaction {
 
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
     pub async fn source(&self, table: &str, index: Option<&str>) -> Result<Source> {
-        let mut catalog = self.enter().await?.catalog().clone();
-        loop {
-            match source(&catalog, table, index) {
-                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                found => return found,
-            }
-        }
+        let catalog = self.enter().await?.catalog().clone();
+        retry_with_newer(self, catalog, |catalog| ready(source(&catalog, table, index))).await
     }
 
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
@@ -191,13 +188,11 @@ impl Transaction {
     /// # Errors
     /// `UnknownTable`.
     pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
-        let mut catalog = self.enter().await?.catalog().clone();
-        for name in tables {
-            while let Some(error) = catalog.table(name).err() {
-                catalog = Box::pin(self.newer(&catalog, error)).await?;
-            }
-        }
-        Ok(catalog)
+        let with_all = |catalog: Arc<Catalog>| {
+            let found = tables.iter().try_for_each(|name| catalog.table(name).map(drop));
+            ready(found.map(|()| catalog))
+        };
+        retry_with_newer(self, self.enter().await?.catalog().clone(), with_all).await
     }
 
     /// Begins a batch of changes under a catalog from [`catalog_with`](Self::catalog_with). After
@@ -245,10 +240,9 @@ impl ReadOnlyTransaction {
 
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
     pub async fn source(&self, table: &str, index: Option<&str>) -> Result<Source> {
-        match source(&*self.schema.settle().await?, table, index) {
-            Err(error) => source(&*self.schema.newer(error).await?, table, index),
-            found => found,
-        }
+        let catalog = self.schema.settle().await?;
+        retry_with_newer(&self.schema, catalog, |catalog| ready(source(&catalog, table, index)))
+            .await
     }
 
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.

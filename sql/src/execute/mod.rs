@@ -16,6 +16,7 @@ pub(crate) mod dml;
 pub(crate) mod isolation;
 mod locate;
 pub(crate) mod manual_transaction;
+pub(crate) mod newer_catalogs;
 pub(crate) mod operator;
 pub(crate) mod parameters;
 mod partitioned;

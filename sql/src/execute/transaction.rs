@@ -12,6 +12,7 @@ pub(super) use draft::Draft;
 use super::dml::Change;
 use super::dml::search::{Statement, heading};
 use super::locate::{locate, of_parameter};
+use super::newer_catalogs::{Catalogs, retry_with_newer};
 use super::show;
 use super::strict::Ledger;
 use crate::parser::Show;
@@ -38,7 +39,7 @@ use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
 use tables::write::Deferred;
 use tables::write::Due;
-use tables::write::{EncodedRow, Mutation, NewRows, RowEncoder, Unchecked};
+use tables::write::{EncodedRow, Mutation, NewRows, RowEncoder, Unchecked, Writer};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
@@ -119,14 +120,11 @@ impl Transaction {
         key: &'a [Value],
     ) -> BoxFuture<'a, Result<Option<Row>>> {
         Box::pin(async move {
-            self.enter().await?;
-            let mut catalog = self.pin().catalog().clone();
-            loop {
-                match read(&catalog, &self.reader(LockMode::Shared), table, key).await {
-                    Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                    found => return found,
-                }
-            }
+            let catalog = self.enter().await?.catalog().clone();
+            retry_with_newer(self, catalog, |catalog| async move {
+                read(&catalog, &self.reader(LockMode::Shared), table, key).await
+            })
+            .await
         })
     }
 
@@ -137,15 +135,12 @@ impl Transaction {
         keys: &'a [&'a [Value]],
     ) -> BoxFuture<'a, Result<Vec<Option<Row>>>> {
         Box::pin(async move {
-            self.enter().await?;
-            let reader = self.reader(LockMode::Exclusive);
-            let mut catalog = self.pin().catalog().clone();
-            loop {
-                match read_many(&catalog, &reader, table, keys).await {
-                    Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                    found => return found,
-                }
-            }
+            let catalog = self.enter().await?.catalog().clone();
+            let reader = &self.reader(LockMode::Exclusive);
+            retry_with_newer(self, catalog, |catalog| async move {
+                read_many(&catalog, reader, table, keys).await
+            })
+            .await
         })
     }
 
@@ -169,57 +164,40 @@ impl Transaction {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.txn.end_statement().await?;
-            self.enter().await?;
-            let mut catalog = self.pin().catalog().clone();
             loop {
-                let undo = Undo::new(&self.txn);
-                let mut writer = self.writer(&catalog).at(moment);
-                let written = match writes {
-                    Writes::Mutations(mutations) => writer.apply(mutations).await,
-                    Writes::Encoded(encoder, rows) => {
-                        Box::pin(writer.insert_encoded(encoder, rows)).await
-                    }
-                    Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
-                    Writes::Part { table, runs, unchecked } => {
-                        if catalog.find(table).is_some() {
-                            writer.resume(std::mem::take(&mut unchecked.lock()));
-                        }
-                        writer.insert_rows(table, runs).await
-                    }
-                };
-                let applied = match written {
-                    Ok(()) if let Writes::Part { runs: [_, ..], unchecked, .. } = writes => {
-                        Box::pin(writer.suspend()).await.map(|rest| *unchecked.lock() = rest)
-                    }
-                    Ok(()) => writer.finish().await,
-                    Err(error) => Err(error),
-                };
-                let applied = match applied {
-                    Ok(()) if self.txn.isolation().locks_writes_at_once() => {
-                        Box::pin(self.txn.verify_writes()).await.map_err(Error::from)
-                    }
-                    other => other,
-                };
-                // The rows may have waited for the locks of a migration (G31).
-                if self.txn.isolation().is_read_committed()
-                    && matches!(writes, Writes::Rows { .. } | Writes::Encoded(..))
-                    && self.pin().check().await.is_err()
-                {
-                    drop(undo);
-                    catalog = self.enter().await?.catalog().clone();
-                    continue;
-                }
-                let Err(error) = applied else {
-                    undo.keep();
-                    return Ok(());
-                };
-                drop(undo);
-                catalog = match Box::pin(self.newer(&catalog, error)).await {
-                    Ok(newer) => newer,
+                let catalog = self.enter().await?.catalog().clone();
+                let write = |catalog| self.write_under(catalog, writes, moment);
+                match retry_with_newer(self, catalog, write).await {
+                    Ok(true) => return Ok(()),
+                    Ok(false) => {}
                     Err(error) => return Err(self.reported(error).await),
-                };
+                }
             }
         })
+    }
+
+    /// Returns `false`, and leaves no writes, if the rows must be written again under a later schema.
+    async fn write_under(
+        &self,
+        catalog: Arc<Catalog>,
+        writes: Writes<'_>,
+        moment: Moment<'_>,
+    ) -> Result<bool> {
+        let (undo, isolation) = (Undo::new(&self.txn), self.txn.isolation());
+        let mut applied = writes.apply(self.writer(&catalog).at(moment), &catalog).await;
+        if applied.is_ok() && isolation.locks_writes_at_once() {
+            applied = Box::pin(self.txn.verify_writes()).await.map_err(Error::from);
+        }
+        // The rows may have waited for the locks of a migration (G31).
+        if isolation.is_read_committed()
+            && matches!(writes, Writes::Rows { .. } | Writes::Encoded(..))
+            && self.pin().check().await.is_err()
+        {
+            return Ok(false);
+        }
+        applied?;
+        undo.keep();
+        Ok(true)
     }
 
     /// The underlying transaction, for operations without SQL.
@@ -288,7 +266,7 @@ impl Transaction {
     }
 
     /// See [`SchemaPin::newer`].
-    pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
+    async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         if self.draft.as_ref().is_some_and(|draft| !draft.migration.has_turn())
             && error.kind() == ErrorKind::UnknownTable
         {
@@ -365,17 +343,29 @@ impl Transaction {
             return Box::pin(self.run_repeatable(parsed, params)).await;
         }
         self.enter().await?;
-        let mut catalog = if parsed.shows_schema {
+        let catalog = if parsed.shows_schema {
             self.as_old_as_rows(self.pin().newest().await?)?
         } else {
             self.pin().catalog().clone()
         };
-        loop {
-            match self.run_under(&catalog, parsed, params).await {
-                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                result => return result,
+        self.run_from(catalog, parsed, params).await
+    }
+
+    /// Runs a statement under a catalog, or under a newer one if it needs that.
+    async fn run_from(
+        &self,
+        catalog: Arc<Catalog>,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        retry_with_newer(self, catalog, |catalog| async move {
+            // Only the locks of the last run count.
+            if self.txn.isolation().locks_writes_at_once() {
+                self.txn.end_run(false);
             }
-        }
+            self.run_under(&catalog, parsed, params).await
+        })
+        .await
     }
 
     async fn run_under(
@@ -450,6 +440,12 @@ impl Transaction {
         self.count_change(statement, result.affected.unwrap_or(0), of_indexes)?;
         undo.keep();
         Ok(result)
+    }
+}
+
+impl Catalogs for Transaction {
+    fn after<'a>(&'a self, used: &'a Catalog, error: Error) -> BoxFuture<'a, Result<Arc<Catalog>>> {
+        Box::pin(self.newer(used, error))
     }
 }
 
@@ -530,6 +526,30 @@ pub(crate) enum Writes<'a> {
     },
 }
 
+impl Writes<'_> {
+    async fn apply(self, mut writer: Writer<'_>, catalog: &Catalog) -> Result<()> {
+        match self {
+            Writes::Mutations(mutations) => writer.apply(mutations).await?,
+            Writes::Encoded(encoder, rows) => {
+                Box::pin(writer.insert_encoded(encoder, rows)).await?
+            }
+            Writes::Rows { table, runs } => writer.insert_rows(table, runs).await?,
+            Writes::Part { table, runs, unchecked } => {
+                if catalog.find(table).is_some() {
+                    writer.resume(std::mem::take(&mut unchecked.lock()));
+                }
+                writer.insert_rows(table, runs).await?;
+                if !runs.is_empty() {
+                    let rest = Box::pin(writer.suspend()).await?;
+                    *unchecked.lock() = rest;
+                    return Ok(());
+                }
+            }
+        }
+        writer.finish().await
+    }
+}
+
 /// A drop guard that discards any writes buffered since it was created, unless they are
 /// [kept](Undo::keep). This ensures that a statement has no effect if it fails or if its future is
 /// dropped.
@@ -569,14 +589,10 @@ impl ReadOnlyTransaction {
             {
                 return found;
             }
-            let catalog = schema.settle().await?;
-            match read(&catalog, reader, table, key).await {
-                Err(error) => {
-                    let newer = Box::pin(schema.newer(error)).await?;
-                    read(&newer, reader, table, key).await
-                }
-                found => found,
-            }
+            retry_with_newer(schema, schema.settle().await?, |catalog| async move {
+                read(&catalog, reader, table, key).await
+            })
+            .await
         })
     }
 
@@ -658,13 +674,10 @@ impl ReadOnlyTransaction {
         } else {
             schema.settle().await?
         };
-        match self.run_under(&catalog, parsed, params).await {
-            Err(error) => {
-                let newer = Box::pin(schema.newer(error)).await?;
-                self.run_under(&newer, parsed, params).await
-            }
-            result => result,
-        }
+        retry_with_newer(schema, catalog, |catalog| async move {
+            self.run_under(&catalog, parsed, params).await
+        })
+        .await
     }
 
     async fn run_under(

@@ -4,6 +4,7 @@ use super::run::{Rows, check_columns};
 use super::settings::spelled;
 use super::{Client, Column, Connection, Formats, Reply, Status, Target};
 use crate::execute::dml::search::Statement as Planned;
+use crate::execute::newer_catalogs::retry_with_newer;
 use crate::execute::parameters::{decided, types_of_uses};
 use crate::parser::Ast;
 use crate::query::parsed::Parsed;
@@ -357,7 +358,7 @@ impl Connection {
             return by_first_uses(parsed, &draft, types);
         }
         let pin = self.session.database().enter().await?;
-        let mut catalog = pin.catalog().clone();
+        let catalog = pin.catalog().clone();
         // A query that fails in the past may be meant for a later transaction.
         let bound = self.state.values().staleness;
         if matches!(parsed.statement(), Ast::Query(_))
@@ -366,12 +367,9 @@ impl Connection {
         {
             return Ok(statement);
         }
-        loop {
-            match by_first_uses(parsed, &catalog, types) {
-                Err(error) => catalog = Box::pin(pin.newer(&catalog, error)).await?,
-                statement => return statement,
-            }
-        }
+        let plan =
+            |catalog: Arc<Catalog>| std::future::ready(by_first_uses(parsed, &catalog, types));
+        retry_with_newer(&pin, catalog, plan).await
     }
 
     /// Refuses a statement whose columns a change of the schema has made others.

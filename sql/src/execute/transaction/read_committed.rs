@@ -1,6 +1,7 @@
 //! Runs a statement of the PostgreSQL port below SERIALIZABLE (G22, G31, G46).
 
 use super::{Transaction, Undo};
+use crate::execute::newer_catalogs::Catalogs;
 use crate::query::parsed::Parsed;
 use crate::{Params, ResultSet};
 use proto::Conflict;
@@ -63,7 +64,8 @@ impl Transaction {
                     self.txn.end_run(true);
                     return Ok(result);
                 }
-                Err(error) => drop(Box::pin(self.newer(pin.catalog(), error)).await?),
+                // The next run takes its catalog with its snapshot.
+                Err(error) => drop(self.after(pin.catalog(), error).await?),
             }
         }
         Err(Error::new(ErrorKind::Aborted, "other transactions keep changing the statement's rows"))
@@ -86,14 +88,8 @@ impl Transaction {
                 pin.schema().client().passed(pin.catalog().since).await?;
             }
         }
-        let mut catalog = self.enter().await?.catalog().clone();
-        let mut result = loop {
-            self.txn.end_run(false);
-            match self.run_under(&catalog, parsed, params).await {
-                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                Ok(result) => break result,
-            }
-        };
+        let catalog = self.enter().await?.catalog().clone();
+        let mut result = self.run_from(catalog, parsed, params).await?;
         if parsed.locks_rows() {
             // A later savepoint must not own the locks of these rows (G48).
             result = Box::pin(result.gathered(self.engine.memory.share())).await?;
