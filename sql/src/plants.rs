@@ -14,6 +14,8 @@ proto::faults! {
         TRUNCATE_SKIPPED "truncate-skipped" "",
     }
     Schedules {
+        /// A transaction that asks for READ COMMITTED is serializable, so an older one wounds it.
+        ISOLATION_IGNORED "isolation-ignored" "G21",
         /// No session fails in a deadlock.
         NO_VICTIM "no-victim" "G49",
         /// An online change takes no table lock.

@@ -117,13 +117,14 @@ fn the_checkers_catch_the_faults_of_migrations() {
         (txn::plants::BLOCK_SURVIVES_WRITE, "serials"),
         (tables::plants::LATE_RELEASE, "holders"),
         (sql::plants::NO_VICTIM, "deadlock"),
+        (sql::plants::ISOLATION_IGNORED, "aborts"),
         (txn::plants::GRANT_WITHOUT_TIME, "grants"),
         (tables::plants::LAPSED_HOLDER_COMMITS, "holders"),
         (tables::plants::PAUSE_IGNORED, "indexes"),
         (tables::plants::OWN_ROWS_UNINDEXED, "indexes"),
     ];
-    // The session's fault belongs to the schedules beside PostgreSQL.
-    assert_eq!(sim::plants::of(Suite::Migrations).count() + 1, faults.len());
+    // The session's two faults belong to the schedules beside PostgreSQL.
+    assert_eq!(sim::plants::of(Suite::Migrations).count() + 2, faults.len());
     for (fault, checker) in faults {
         plant_fault(Some(fault));
         catch(fault.name(), Drill::Migrations, 200, &[checker]);

@@ -4,7 +4,9 @@
 //! as a table, and the test below reads that table.
 
 use super::Database;
+use crate::plants;
 pub use language::syntax::session::Level;
+use proto::plant::has_fault;
 use tables::Result;
 use tables::catalog::Switch;
 use txn::client::{Isolation, WhenLocked};
@@ -42,6 +44,7 @@ impl IsolationRequest {
             verifies_reads_of_changes,
         };
         match self {
+            Port(ReadCommitted) if has_fault(plants::ISOLATION_IGNORED) => Isolation::Serializable,
             Port(ReadCommitted) => Isolation::ReadCommitted,
             Port(RepeatableRead) if has_snapshots => snapshot(WhenLocked::AtOnce, false),
             Session(RepeatableRead) if has_snapshots => snapshot(WhenLocked::AtCommit, false),

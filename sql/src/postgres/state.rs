@@ -18,6 +18,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
+use tables::catalog::Dialect;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -122,8 +123,7 @@ pub(crate) struct State {
     pub(super) judge: Arc<Judge>,
     changing: Mutex<Changing>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
-    /// Whether the database or the server names a level. Otherwise READ COMMITTED is serializable.
-    has_read_committed: bool,
+    dialect: Dialect,
 }
 
 impl State {
@@ -163,8 +163,6 @@ impl State {
         values.extend(
             catalog.objects.settings().map(|(name, value)| (name.to_owned(), value.to_owned())),
         );
-        let has_read_committed =
-            values.contains_key(ISOLATION) && catalog.dialect == tables::catalog::Dialect::Postgres;
         for (name, value) in start.settings {
             values.insert(name.to_ascii_lowercase(), checked(name, value)?);
         }
@@ -194,7 +192,7 @@ impl State {
                 presence: presence.clone(),
                 period: Mutex::default(),
             }),
-            has_read_committed,
+            dialect: catalog.dialect,
             database,
             process_id: start.process_id,
             defaults,
@@ -289,9 +287,10 @@ impl State {
         modes.unwrap_or((current.is_read_only, self.granted(current.level)))
     }
 
-    /// The level of a transaction that asks for this one (G21).
+    /// The level of a transaction that asks for this one. In a database in GoogleSQL, it only reads, and
+    /// has one snapshot for all its statements.
     pub(super) fn granted(&self, level: Level) -> Level {
-        if level == Level::ReadCommitted && !self.has_read_committed {
+        if level == Level::ReadCommitted && self.dialect == Dialect::GoogleSql {
             Level::Serializable
         } else {
             level
@@ -336,7 +335,7 @@ impl State {
 
     /// Takes an advisory lock, and returns whether it did.
     pub(crate) async fn lock(&self, numbers: &[i64], waits: bool, is_local: bool) -> Result<bool> {
-        if self.database.dialect() != tables::catalog::Dialect::Postgres {
+        if self.database.dialect() != Dialect::Postgres {
             return Err(Error::unsupported("a database in GoogleSQL has no advisory locks"));
         }
         let level = is_local.then(|| self.changing.lock().level);

@@ -12,7 +12,7 @@ fn connect(emulator: &Emulator) -> [Wire; 3] {
     let mut first = emulator.wire();
     first.rows("CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 0), (2, 0)");
     let level = "BEGIN ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation; COMMIT";
-    assert_eq!(first.rows(level), ["serializable"]);
+    assert_eq!(first.rows(level), ["read committed"]);
     first.rows("ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'");
     [(); 3].map(|()| emulator.wire())
 }

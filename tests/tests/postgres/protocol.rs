@@ -81,7 +81,7 @@ fn an_error_fails_a_block_until_it_is_rolled_back() {
         ("BEGIN READ ONLY; DELETE FROM t", "BEGIN; ERROR 25006; ready E"),
         (
             "ROLLBACK; BEGIN ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation; END",
-            "ROLLBACK; BEGIN; row serializable; SHOW; COMMIT; ready I",
+            "ROLLBACK; BEGIN; row read committed; SHOW; COMMIT; ready I",
         ),
     ] {
         assert_eq!(wire.run(sql), answer, "{sql}");

@@ -33,6 +33,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("split-vote", 191),
     ("prefetch-unlocked", 185),
     ("block-reused", 16),
+    ("isolation-ignored", 4),
     ("truncate-skipped", 18),
     ("pause-ignored", 31),
     ("no-victim", 9),

@@ -21,6 +21,16 @@ use truetime::SeededRng;
 const ROUND_TRIP: Duration = Duration::from_millis(1);
 /// A new change stream waits for the schema leases. The writers go on for so much longer.
 const STREAM_BEGINS_MS: u32 = 1_200;
+/// One of so many seeds of `migrations` has healthy servers.
+const HEALTHY_EVERY: u64 = 5;
+
+fn disturbs(task: &Task) -> bool {
+    match &task.work {
+        _ if task.death.is_some() => true,
+        Work::Request(request) => matches!(request.kind, Kind::Turn { has_outage: true, .. }),
+        work => matches!(work, Work::Fault(..) | Work::Move { .. } | Work::Blackout),
+    }
+}
 
 impl Plan {
     /// Draws the plan of a seed for a drill.
@@ -61,8 +71,17 @@ impl Plan {
         if drill == Drill::Vectors {
             plan.add_balancing(rng);
         }
+        if drill == Drill::Migrations && seed % HEALTHY_EVERY == HEALTHY_EVERY - 1 {
+            plan.noise.clear();
+            plan.tasks.retain(|task| !disturbs(task));
+        }
         plan.tasks.sort_by_key(|task| task.at);
         plan
+    }
+
+    /// Whether this is a drill without faults and moves, in which only transactions meet each other.
+    pub(super) fn is_healthy(&self) -> bool {
+        self.drill.is_some() && self.noise.is_empty() && !self.tasks.iter().any(disturbs)
     }
 
     /// Narrow locks matter only while transactions overlap, so all writers begin a round together.

@@ -13,6 +13,7 @@ use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use sim::history::Violation;
 use sql::Database;
+use std::cell::Cell;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,6 +79,11 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Whether it has no DDL and runs at READ COMMITTED, so that a conflict can only make it wait.
+    fn only_waits(self) -> bool {
+        !matches!(self, Kind::Migration { .. } | Kind::Serializable | Kind::Check(_))
+    }
+
     /// Its names in [`pairs`](crate::pairs).
     pub fn features(self) -> &'static [&'static str] {
         match self {
@@ -119,7 +125,7 @@ impl Cast<'_> {
             return self.check(&process.database, INVARIANTS[number]).await;
         }
         let (subject, mut request) = (task.to_string(), request.clone());
-        let id = request.id;
+        let (id, needless_abort) = (request.id, &Cell::new(None));
         let attempt = async || {
             let mut client = Client::connect(&process.database, SIMPLE)?;
             let may_lapse = matches!(request.kind, Kind::Turn { has_outage: true, .. });
@@ -127,6 +133,13 @@ impl Cast<'_> {
                 Err(Stop::Unknown(_)) => Ok(None),
                 ended => ended.map(Some),
             };
+            if let Err(stop) = &outcome
+                && client.has_serialization_failure
+                && request.kind.only_waits()
+                && self.plan.is_healthy()
+            {
+                needless_abort.set(Some(stop.message().to_owned()));
+            }
             if matches!(outcome, Ok(Some(true))) {
                 self.find_own_row(&mut client, id).await;
             }
@@ -141,6 +154,10 @@ impl Cast<'_> {
         let Either::Left((ended, _)) = select(work, pin!(self.pause(STUCK_AFTER))).await else {
             return Err(Violation::new("deadlock", "G49", format!("{task}\nnever ends")));
         };
+        if let Some(reason) = needless_abort.take() {
+            let message = format!("{task}\nfails with 40001 on healthy servers: {reason}");
+            return Err(Violation::new("aborts", "G21", message));
+        }
         let journal = &mut *self.journal.borrow_mut();
         match ended.transpose()?.flatten() {
             Some(has_committed) => journal.outcomes.push((id, has_committed)),

@@ -13,6 +13,8 @@ use tables::postgres::SqlState;
 pub struct Client {
     connection: Connection,
     manners: Manners,
+    /// Whether a statement has failed with 40001.
+    pub has_serialization_failure: bool,
 }
 
 pub async fn run(call: &Call<'_>, manners: Manners) -> Result<Ending, Stop> {
@@ -38,7 +40,8 @@ impl Client {
     pub fn connect(database: &Arc<Database>, manners: Manners) -> Result<Client, Stop> {
         let process_id = database.databases().new_session_id();
         let start = Start { process_id, user: "postgres", is_admin: true, settings: &[] };
-        Ok(Client { connection: Connection::new(database.clone(), &start)?, manners })
+        let connection = Connection::new(database.clone(), &start)?;
+        Ok(Client { connection, manners, has_serialization_failure: false })
     }
 
     async fn run(&mut self, call: &Call<'_>) -> Result<Ending, Stop> {
@@ -132,11 +135,14 @@ impl Client {
     }
 
     pub async fn ask(&mut self, statements: &[&str]) -> Result<Transcript, Stop> {
-        checked(if self.manners.is_extended {
+        let answer = if self.manners.is_extended {
             Box::pin(self.connection.ask_extended(statements)).await
         } else {
             Box::pin(self.connection.ask(&statements.join(";"), "")).await
-        })
+        };
+        let state = answer.error.as_ref().map(|report| report.state);
+        self.has_serialization_failure |= state == Some(SqlState::SerializationFailure);
+        checked(answer)
     }
 
     /// The timestamp of the last `commit` or `read`.
