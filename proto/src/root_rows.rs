@@ -71,7 +71,7 @@ pub const KEPT: &[u8] = b"k";
 /// The kind tag for rows that track a batch of schema statements.
 pub const BATCH: &[u8] = b"m";
 /// The key that each change of a catalog locks first (G29). It has no row.
-pub const TURN: &[u8] = b"i";
+pub const SCHEMA_LOCK: &[u8] = b"i";
 /// An advisory lock, by its number (G26).
 pub const ADVISORY: &[u8] = b"v";
 /// The kind tag for rows that hold the sample of a table (K1).

@@ -253,7 +253,7 @@ fn keys_at(key: &[u8]) -> (Keys, &[u8]) {
         (JOB | BATCH | root_rows::RETIRED | root_rows::LEADER_ZONE, Some(own)) => {
             (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own)
         }
-        (root_rows::TURN | root_rows::SAMPLE, _) => (MAIN, tagged),
+        (root_rows::SCHEMA_LOCK | root_rows::SAMPLE, _) => (MAIN, tagged),
         (tag, _) if (NEXT_TABLE..=TABLE).contains(&tag) => (MAIN, CATALOG_END),
         _ => (Keys::Closed, key),
     }

@@ -37,9 +37,9 @@ pub(crate) enum Needs {
     Nothing,
     /// Nothing, because it changes only temporary tables.
     Temporary,
-    /// The locks of its survey, and then the turn. An invalid statement needs them too, because the
-    /// holder of the turn may cure it.
-    Turn,
+    /// The locks of its survey, and then the schema lock. An invalid statement needs them too, because the
+    /// holder of the schema lock may cure it.
+    SchemaLock,
 }
 
 /// A statement of DDL, planned against one catalog.
@@ -60,7 +60,7 @@ impl DdlPlan {
     pub fn new(parsed: &Parsed, catalog: &Arc<Catalog>, formulas: &dyn Formulas) -> DdlPlan {
         let mut plan = DdlPlan {
             form: Form::Steps,
-            needs: Needs::Turn,
+            needs: Needs::SchemaLock,
             survey: Survey::default(),
             planned: Ok(ddl::Plan::default()),
             refusal: None,
@@ -85,7 +85,7 @@ impl DdlPlan {
         let changes = parsed.schema_changes(catalog);
         let step = changes.map(|changes| ddl::Plan { changes, ..ddl::Plan::default() });
         self.add_step(step, catalog, formulas);
-        // While a table is hidden, taking the turn would fail first, with another reason.
+        // While a table is hidden, taking the schema lock would fail first, with another reason.
         let is_idle = catalog.any_hidden().is_some()
             && parsed
                 .schema_change()

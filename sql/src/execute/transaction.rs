@@ -224,7 +224,7 @@ impl Transaction {
     pub(super) async fn enter(&self) -> Result<&SchemaPin> {
         match &self.draft {
             None => self.enter_stored().await,
-            Some(draft) if draft.migration.has_turn() => Ok(self.pin()),
+            Some(draft) if draft.migration.has_schema_lock() => Ok(self.pin()),
             Some(draft) => Box::pin(self.follow_with(draft)).await,
         }
     }
@@ -267,7 +267,7 @@ impl Transaction {
 
     /// See [`SchemaPin::newer`].
     async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
-        if self.draft.as_ref().is_some_and(|draft| !draft.migration.has_turn())
+        if self.draft.as_ref().is_some_and(|draft| !draft.migration.has_schema_lock())
             && error.kind() == ErrorKind::UnknownTable
         {
             self.pins.begun.schema().newest().await;

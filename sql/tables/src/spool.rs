@@ -55,7 +55,7 @@ impl<T: DeserializeOwned> Drain<T> {
         let Some(sorted) = self.sorted.as_mut().filter(|of| of.peek().is_some()) else {
             return Ok(None);
         };
-        txn::client::turn().await;
+        txn::client::yield_now().await;
         let (mut records, mut bytes) = (Vec::new(), 0);
         while records.len() < self.sizes.portion_keys
             && bytes < self.sizes.portion_bytes

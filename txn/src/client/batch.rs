@@ -77,7 +77,7 @@ impl<To: Ord> Batches<To> {
     {
         let count = keys.len();
         let (batch, first) = self.join(to, keys, send);
-        turn().await;
+        yield_now().await;
         let values = batch.values().await?;
         Ok(values[first..first + count].to_vec())
     }
@@ -133,7 +133,7 @@ pub(super) fn counted(values: Values, count: usize) -> Result<Values, Error> {
 }
 
 /// Yields once, so that the task can first do any other work that is ready.
-pub async fn turn() {
+pub async fn yield_now() {
     let mut waited = false;
     poll_fn(|context| {
         if std::mem::replace(&mut waited, true) {

@@ -84,7 +84,7 @@ pub use releases::Mark;
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
 pub use waits::{Arbiter, Verdict, Waiting};
-pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
+pub use {batch::yield_now, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 pub use {notes::TakenNotes, observed::Observed, observed::Observer};
 pub use {private::PrivateRows, trips::Trips, views::View};

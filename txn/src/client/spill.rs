@@ -1,6 +1,6 @@
 //! Moves the writes of a large transaction to temporary files (Z7).
 
-use super::batch::turn;
+use super::batch::yield_now;
 use super::read_write::{ReadWrite, State};
 use super::runs::{Entry, Run, RunWriter, Runs};
 use crate::server::locks::escalation::{table_of, widen};
@@ -190,7 +190,7 @@ impl ReadWrite {
                 let (key, writes) = next?;
                 writes.into_iter().try_for_each(|write| writer.push(key.clone(), write))?;
                 if count % self.sizes().portion_keys == 0 {
-                    turn().await; // for the keep-alives
+                    yield_now().await; // for the keep-alives
                 }
             }
             runs(&mut self.shared.state.lock()).replace(&due, writer.finish()?);

@@ -7,7 +7,7 @@ use super::timeout::{repeated_victim, within};
 use super::{KeepAlive, Session};
 use crate::execute::ddl_plan::DdlPlan;
 use crate::execute::strict;
-use crate::execute::transaction::ddl_locks::{Held, await_turn, try_turn};
+use crate::execute::transaction::ddl_locks::{Held, await_schema_lock, try_schema_lock};
 use crate::parser::{Ast, CreateTableAs, SchemaCommand};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
@@ -125,7 +125,7 @@ impl Session {
         Ok(receipt)
     }
 
-    /// Locks the tables of an online change, and waits until the turn is free.
+    /// Locks the tables of an online change, and waits until the schema lock is free.
     pub(super) async fn lock_online(
         &self,
         wanted: Wanted<'_>,
@@ -188,13 +188,18 @@ impl Session {
         }
         let schema = &database.schema;
         if held.is_empty() {
-            return await_turn(schema, rules).await.map(|()| Some(locks));
+            return await_schema_lock(schema, rules).await.map(|()| Some(locks));
         }
-        if database.client.run(|probe| async move { try_turn(schema, &probe).await }).await?.0 {
+        if database
+            .client
+            .run(|probe| async move { try_schema_lock(schema, &probe).await })
+            .await?
+            .0
+        {
             return Ok(Some(locks));
         }
         locks.release();
-        await_turn(schema, rules).await.map(|()| None)
+        await_schema_lock(schema, rules).await.map(|()| None)
     }
 
     /// The attempts that one waits for.

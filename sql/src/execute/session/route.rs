@@ -21,7 +21,7 @@ pub(super) struct Situation {
     pub in_transaction: bool,
     /// Whether the session holds an advisory lock, and the statement lacks `CONCURRENTLY`.
     pub is_fenced: bool,
-    /// Whether a statement that would leave the catalog as it is may skip its wait for the turn.
+    /// Whether a statement that would leave the catalog as it is may skip its wait for the schema lock.
     pub skips_idle_changes: bool,
     /// `None` unless the session has temporary tables.
     pub temporary: Option<WithTemporary>,

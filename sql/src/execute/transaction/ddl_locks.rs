@@ -1,11 +1,11 @@
 //! The order in which DDL at the PostgreSQL port takes its locks (G46).
 //!
 //! ```text
-//!   read the catalog ─► lock its tables ─► take the turn, if that is free
-//!         ▲                                  │ busy
-//!         └────── wait for the turn ◄── free the tables
+//!   read the catalog ─► lock its tables ─► take the schema lock, if that is free
+//!         ▲                                        │ busy
+//!         └────── wait for the schema lock ◄── free the tables
 //! ```
-//! So a statement that waits for the turn holds up no writer, whom the turn's holder may wait for.
+//! So a statement that waits for the schema lock holds up no writer, whom the schema lock's holder may wait for.
 
 use super::Transaction;
 use crate::execute::ddl_plan::{DdlPlan, Needs, Planner};
@@ -22,7 +22,7 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 use txn::client::{Begin, Mark, ReadWrite};
 
-/// A statement frees its table locks while it waits for the turn, so another may take the turn first.
+/// A statement frees its table locks while it waits for the schema lock, so another may take the schema lock first.
 /// After so many misses, it keeps them and queues.
 const MISSES_MAX: u32 = 3;
 
@@ -51,28 +51,28 @@ impl Held {
     }
 }
 
-/// Takes the turn, and returns `false` if another transaction has it.
-pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
+/// Takes the schema lock, and returns `false` if another transaction has it.
+pub(crate) async fn try_schema_lock(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
     let trying = txn.clone().without_waiting();
-    match schema.take_turn(&trying).await {
+    match schema.take_schema_lock(&trying).await {
         Err(error) if error.is_busy() => Ok(false),
         taken => taken.map(|()| true),
     }
 }
 
 /// Waits until no transaction has DDL.
-pub(crate) async fn await_turn(schema: &Schema, rules: &dyn Rules) -> Result<()> {
-    await_turn_with(schema, rules, false).await
+pub(crate) async fn await_schema_lock(schema: &Schema, rules: &dyn Rules) -> Result<()> {
+    await_schema_lock_with(schema, rules, false).await
 }
 
 /// A session that `has_locks`, or an advisory one, would close the same cycle again, so as a victim it fails.
-async fn await_turn_with(schema: &Schema, rules: &dyn Rules, has_locks: bool) -> Result<()> {
+async fn await_schema_lock_with(schema: &Schema, rules: &dyn Rules, has_locks: bool) -> Result<()> {
     let was_victim = &AtomicBool::new(false);
     let wait = |txn: ReadWrite| async move {
         if was_victim.load(Relaxed) && (has_locks || rules.has_advisory_lock()) {
             return Err(Conflict::Deadlock { aborts: false }.into());
         }
-        let taken = schema.take_turn(&txn).await;
+        let taken = schema.take_schema_lock(&txn).await;
         let is_victim = |error: &Error| error.state() == SqlState::DeadlockDetected;
         was_victim.store(taken.as_ref().is_err_and(is_victim), Relaxed);
         taken
@@ -82,7 +82,7 @@ async fn await_turn_with(schema: &Schema, rules: &dyn Rules, has_locks: bool) ->
 }
 
 impl Transaction {
-    /// Takes the table locks of a statement, and then the turn, if it needs that. Returns its plan for the
+    /// Takes the table locks of a statement, and then the schema lock, if it needs that. Returns its plan for the
     /// catalog after these waits.
     pub(super) async fn lock_for(&self, planner: &Planner<'_>) -> Result<Arc<DdlPlan>> {
         let schema = self.pins.begun.schema();
@@ -95,22 +95,22 @@ impl Transaction {
                 catalog = temporary.tables().over(&catalog)?;
             }
             let plan = planner.plan(&catalog);
-            if plan.needs != Needs::Turn {
+            if plan.needs != Needs::SchemaLock {
                 return Ok(plan);
             }
             if held.complete(&self.txn, &plan.survey).await? {
                 continue;
             }
-            if held.is_empty() || try_turn(schema, &self.txn).await? {
+            if held.is_empty() || try_schema_lock(schema, &self.txn).await? {
                 return Ok(plan);
             }
             misses += 1;
             if misses > MISSES_MAX {
-                schema.take_turn(&self.txn).await?;
+                schema.take_schema_lock(&self.txn).await?;
                 continue;
             }
             self.txn.free_since(since).await?;
-            Box::pin(await_turn_with(schema, planner.parsed.rules(), true)).await?;
+            Box::pin(await_schema_lock_with(schema, planner.parsed.rules(), true)).await?;
             (since, held) = (self.txn.mark(), Held::default());
         }
     }

@@ -31,7 +31,7 @@ pub(crate) struct Draft {
     pub texts: Vec<Arc<str>>,
     /// The id of each new temporary table, and whether the commit drops it.
     temporary: Vec<(u32, bool)>,
-    /// Without the turn, the same tables on top of a newer catalog.
+    /// Without the schema lock, the same tables on top of a newer catalog.
     next: OnceLock<Box<Draft>>,
 }
 
@@ -104,7 +104,7 @@ impl Transaction {
         }
     }
 
-    /// Returns the draft. Without one, it waits for the turn.
+    /// Returns the draft. Without one, it waits for the schema lock.
     async fn own_draft(&mut self) -> Result<&mut Draft> {
         let draft = match self.draft.take() {
             Some(draft) if draft.next.get().is_some() => Arc::new(Draft::clone(&draft)),
@@ -114,8 +114,8 @@ impl Transaction {
         Ok(Arc::make_mut(self.draft.insert(draft)))
     }
 
-    async fn first_draft(&self, takes_turn: bool) -> Result<Draft> {
-        let mut draft = self.new_draft(takes_turn).await?;
+    async fn first_draft(&self, takes_schema_lock: bool) -> Result<Draft> {
+        let mut draft = self.new_draft(takes_schema_lock).await?;
         if let Some(kept) =
             self.temporary.as_ref().map(|of| of.tables()).filter(|of| !of.is_empty())
         {
@@ -124,22 +124,22 @@ impl Transaction {
         Ok(draft)
     }
 
-    async fn new_draft(&self, takes_turn: bool) -> Result<Draft> {
-        let migration = if takes_turn {
+    async fn new_draft(&self, takes_schema_lock: bool) -> Result<Draft> {
+        let migration = if takes_schema_lock {
             Box::pin(Migration::begin(self.pins.begun.schema(), &self.txn, self.enter_stored()))
                 .await?
         } else {
-            Box::pin(Migration::without_turn(self.enter_stored().await?, &self.txn)).await?
+            Box::pin(Migration::without_schema_lock(self.enter_stored().await?, &self.txn)).await?
         };
         let (texts, temporary, next) = Default::default();
         Ok(Draft { migration, texts, temporary, next })
     }
 
-    /// Prepares the draft for a statement. Only one about temporary tables needs no turn (G46).
+    /// Prepares the draft for a statement. Only one about temporary tables needs no schema lock (G46).
     async fn draft_for(&mut self, is_temporary: bool) -> Result<&mut Draft> {
         match self.draft.clone() {
             None => self.draft = Some(self.first_draft(!is_temporary).await?.into()),
-            Some(own) if !is_temporary && !own.migration.has_turn() => {
+            Some(own) if !is_temporary && !own.migration.has_schema_lock() => {
                 let mut migration = self.new_draft(true).await?.migration;
                 migration.take_temporary(&own.last().migration)?;
                 self.draft = Some(own.with(migration).into());
@@ -151,7 +151,7 @@ impl Transaction {
         Ok(draft)
     }
 
-    /// The schema of a transaction whose draft has no turn, so that others may change the catalog.
+    /// The schema of a transaction whose draft has no schema lock, so that others may change the catalog.
     pub(super) async fn follow_with<'d>(&'d self, draft: &'d Draft) -> Result<&'d SchemaPin> {
         loop {
             let (stored, last) = (self.enter_stored().await?, draft.last());
@@ -203,7 +203,7 @@ impl Transaction {
             let migration = &self.own_draft().await?.migration;
             let lasting = temporary.map(|of| Ok::<_, Error>((of, migration.lasting(&dropped)?)));
             let lasting = lasting.transpose()?;
-            let receipt = if migration.has_turn() {
+            let receipt = if migration.has_schema_lock() {
                 Box::pin(migration.commit(&txn, &author)).await?
             } else {
                 self.enter_stored().await?.bind_as(&txn, &author).await?;
@@ -235,7 +235,7 @@ impl Transaction {
                 continue;
             }
             dropped.push(id);
-            if !self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
+            if !self.draft.as_ref().is_some_and(|draft| draft.migration.has_schema_lock()) {
                 continue; // nothing stored depends on it
             }
             let removal = Ddl::Drop {
@@ -258,7 +258,7 @@ impl Definer<'_> {
     async fn run(&mut self) -> Result<ResultSet> {
         let parsed = self.parsed;
         if let Some(Statement::Truncate { tables, cascades, .. }) = parsed.command() {
-            Box::pin(self.transaction.lock_to_empty(tables, *cascades, parsed)).await?; // before the turn
+            Box::pin(self.transaction.lock_to_empty(tables, *cascades, parsed)).await?; // before the schema lock
         }
         let is_temporary = match self.lock().await? {
             Needs::Nothing => return Ok(ResultSet::done(Command::Alter)),
@@ -289,22 +289,22 @@ impl Definer<'_> {
         let Definer { transaction, planner, parsed, .. } = self;
         let plan = if parsed.postgres_ddl().is_some() && parsed.rules().has_postgres_ddl() {
             transaction.pins.has_defined.store(true, Relaxed);
-            if transaction.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
+            if transaction.draft.as_ref().is_some_and(|draft| draft.migration.has_schema_lock()) {
                 let is_temporary = planner.plan(transaction.catalog()).needs == Needs::Temporary;
-                return Ok(if is_temporary { Needs::Temporary } else { Needs::Turn });
+                return Ok(if is_temporary { Needs::Temporary } else { Needs::SchemaLock });
             }
             Box::pin(transaction.lock_for(planner)).await?
         } else if transaction.temporary.is_some() {
             let Transaction { draft, pins, .. } = &*transaction;
             let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
             let plan = planner.plan(pin.catalog());
-            // Without table locks, only the turn shows that the catalog is current.
+            // Without table locks, only the schema lock shows that the catalog is current.
             if plan.needs == Needs::Nothing && pin.catalog().any_hidden().is_none() {
-                return Ok(Needs::Turn);
+                return Ok(Needs::SchemaLock);
             }
             plan
         } else {
-            return Ok(Needs::Turn);
+            return Ok(Needs::SchemaLock);
         };
         if let (Needs::Nothing, Ok(planned)) = (plan.needs, &plan.planned) {
             self.notices.extend_from_slice(&planned.notices);

@@ -105,7 +105,7 @@ fn describe(catalog: &Catalog, lock: &Lock) -> Vec<(&'static str, Option<i64>, &
         return Vec::new();
     };
     let mode = if Mode::of(&claim) == Mode::Shared { "ShareLock" } else { "ExclusiveLock" };
-    if *start == catalog.prefix.key(&root_rows::key(root_rows::TURN, b"")) {
+    if *start == catalog.prefix.key(&root_rows::key(root_rows::SCHEMA_LOCK, b"")) {
         return vec![("object", None, mode)];
     }
     let modes = TableMode::of(&claim);

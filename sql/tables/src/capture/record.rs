@@ -15,7 +15,7 @@ use proto::directory::first_chunk_of;
 use proto::{Key, codec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use txn::client::{ReadWrite, TakenNotes, turn};
+use txn::client::{ReadWrite, TakenNotes, yield_now};
 use txn::sorter::damaged;
 
 /// A chunk, and so also a record, ends after this many bytes.
@@ -116,7 +116,7 @@ pub(crate) async fn record(
             streams.entry(watch.stream).or_default().append(txn, record)?;
         }
         if count % txn.sizes().portion_keys == 0 {
-            turn().await;
+            yield_now().await;
         }
     }
     streams.values_mut().try_for_each(|records| records.close_last(txn))?;

@@ -244,20 +244,20 @@ impl Schema {
     }
 
     /// Like [`write`](Self::write), whether or not the catalog is valid. Unless it
-    /// `takes_turn`, it aborts an open transaction with DDL instead of waiting for it.
+    /// `takes_schema_lock`, it aborts an open transaction with DDL instead of waiting for it.
     async fn write_unchecked(
         &self,
         note: Option<&Key>,
         work: Work<'_>,
-        takes_turn: bool,
+        takes_schema_lock: bool,
     ) -> Result<Made> {
         let tries = AtomicU32::new(0);
         loop {
             let (closed, tries) = (&Mutex::new(None), &tries);
             let attempt = |txn: ReadWrite| async move {
                 drop(closed.lock().take());
-                if takes_turn {
-                    self.take_turn(&txn).await?;
+                if takes_schema_lock {
+                    self.take_schema_lock(&txn).await?;
                 }
                 let gate = self.close_gate().await?;
                 *closed.lock() = gate;
@@ -265,8 +265,8 @@ impl Schema {
                 self.is_doubtful.store(true, Ordering::Release);
                 self.step(txn, tries, note, work).await
             };
-            // Without the turn, it may run for that key's holder, and no search for cycles sees its waits.
-            let step = if takes_turn {
+            // Without the schema lock, it may run for that key's holder, and no search for cycles sees its waits.
+            let step = if takes_schema_lock {
                 self.client.run(attempt).await
             } else {
                 self.client.run_as_oldest(attempt).await

@@ -35,17 +35,17 @@ impl Schema {
     ///
     /// # Errors
     /// The wait has ended without the lock.
-    pub async fn take_turn(&self, txn: &ReadWrite) -> Result<()> {
+    pub async fn take_schema_lock(&self, txn: &ReadWrite) -> Result<()> {
         txn.be_patient();
-        let key = self.prefix.key(&root_rows::key(root_rows::TURN, b""));
+        let key = self.prefix.key(&root_rows::key(root_rows::SCHEMA_LOCK, b""));
         Ok(txn.get_many(&[key], LockMode::Exclusive).await.map(drop)?)
     }
 
-    /// Takes the turn, and returns the catalog once all earlier changes are in effect.
+    /// Takes the schema lock, and returns the catalog once all earlier changes are in effect.
     pub(crate) async fn lock_for_draft(&self, txn: &ReadWrite) -> Result<Locked> {
-        self.take_turn(txn).await?;
+        self.take_schema_lock(txn).await?;
         txn.freeze(&proto::KeyRange::prefix(
-            &self.prefix.key(&root_rows::key(root_rows::TURN, b"")),
+            &self.prefix.key(&root_rows::key(root_rows::SCHEMA_LOCK, b"")),
         ))
         .await?;
         self.settled().await?;
@@ -79,7 +79,7 @@ impl Schema {
         }
     }
 
-    /// Commits a transaction that has the turn, with its changes of the catalog `base`.
+    /// Commits a transaction that has the schema lock, with its changes of the catalog `base`.
     pub(crate) async fn commit_with(
         self: &Arc<Self>,
         txn: &ReadWrite,

@@ -47,7 +47,7 @@ pub struct Migration {
     frozen: BTreeSet<u32>,
     /// The indexes that were filled. The commit gives them the placement of their tables.
     filled: Vec<Job>,
-    has_turn: bool,
+    has_schema_lock: bool,
     /// Whether the next changes concern only temporary tables.
     pub is_for_temporary: bool,
     next_temporary: Option<u32>,
@@ -56,7 +56,7 @@ pub struct Migration {
 }
 
 impl Migration {
-    /// Waits for the turn. `enter` must then give the schema with which the transaction continues.
+    /// Waits for the schema lock. `enter` must then give the schema with which the transaction continues.
     ///
     /// # Errors
     /// `Aborted` if the schema has changed under the transaction, and those of a read.
@@ -84,7 +84,7 @@ impl Migration {
             changed,
             frozen,
             filled,
-            has_turn: true,
+            has_schema_lock: true,
             is_for_temporary: false,
             next_temporary: None,
             locked,
@@ -316,7 +316,7 @@ impl Migration {
             return Err(crate::postgres::SqlState::ObjectNotInPrerequisiteState.error(message));
         }
         let mut ids = changes.records.keys().chain(changes.objects.keys());
-        if !self.has_turn && !ids.all(|id| TEMPORARY_IDS.contains(id)) {
+        if !self.has_schema_lock && !ids.all(|id| TEMPORARY_IDS.contains(id)) {
             return Err(crate::lease::changed()); // it was planned for another catalog
         }
         if changes.time_zone.is_some() {

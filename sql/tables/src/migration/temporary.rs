@@ -1,4 +1,4 @@
-//! Temporary tables, which need no turn (G46).
+//! Temporary tables, which need no schema lock (G46).
 //!
 //! They have ids that no stored table has. Their records never reach a commit, so the transaction
 //! puts them on top of each catalog that it goes on with.
@@ -16,11 +16,11 @@ use txn::client::{ReadWrite, TimestampBound};
 const IDS_MAX: u32 = 1 << 24;
 
 impl Migration {
-    /// Begins a schema without the turn. Only temporary tables can join it.
+    /// Begins a schema without the schema lock. Only temporary tables can join it.
     ///
     /// # Errors
     /// `Aborted` if the schema has changed under the transaction.
-    pub async fn without_turn(pin: &SchemaPin, txn: &ReadWrite) -> Result<Migration> {
+    pub async fn without_schema_lock(pin: &SchemaPin, txn: &ReadWrite) -> Result<Migration> {
         let mut base = stored_of(pin).await?;
         if let Some(at) = txn.snapshot_timestamp().filter(|at| *at < base.timeline.last().since) {
             base = Arc::new(load(pin, TimestampBound::ReadTimestamp(at)).await?);
@@ -28,15 +28,15 @@ impl Migration {
                 return Err(changed());
             }
         }
-        Ok(Migration { has_turn: false, ..Migration::over(base, pin.clone()) })
+        Ok(Migration { has_schema_lock: false, ..Migration::over(base, pin.clone()) })
     }
 
     /// Whether the transaction may change the stored catalog.
-    pub fn has_turn(&self) -> bool {
-        self.has_turn
+    pub fn has_schema_lock(&self) -> bool {
+        self.has_schema_lock
     }
 
-    /// The same tables on top of the catalog that a transaction without the turn uses now, if that is
+    /// The same tables on top of the catalog that a transaction without the schema lock uses now, if that is
     /// a newer one.
     ///
     /// # Errors
@@ -47,12 +47,14 @@ impl Migration {
         if keeps_catalog || pin.schema().last().since <= self.base.timeline.last().since {
             return Ok(None);
         }
-        let mut next =
-            Migration { has_turn: false, ..Migration::over(stored_of(pin).await?, pin.clone()) };
+        let mut next = Migration {
+            has_schema_lock: false,
+            ..Migration::over(stored_of(pin).await?, pin.clone())
+        };
         next.take_temporary(self).map(|()| Some(next))
     }
 
-    /// Adds the temporary tables of a schema without the turn.
+    /// Adds the temporary tables of a schema without the schema lock.
     ///
     /// # Errors
     /// `Aborted` if they do not fit into this one.
@@ -80,7 +82,7 @@ impl Migration {
     /// Adds the temporary tables that earlier transactions have left (G51).
     ///
     /// # Errors
-    /// `Unsupported` if one hides a stored table, and the transaction has the turn.
+    /// `Unsupported` if one hides a stored table, and the transaction has the schema lock.
     pub fn begin_with(&mut self, kept: &TemporaryTables) -> Result<()> {
         let records = kept.records(self.timeline.last());
         let tables = BTreeSet::from_iter(records.keys().copied());
@@ -102,7 +104,7 @@ impl Migration {
     /// Frees the name of a stored table for a temporary one.
     ///
     /// # Errors
-    /// `Unsupported` if the transaction has the turn.
+    /// `Unsupported` if the transaction has the schema lock.
     pub fn hide(&mut self, name: &str) -> Result<()> {
         self.timeline.hide(name);
         self.pin_draft();
@@ -111,7 +113,7 @@ impl Migration {
 
     /// Changes of the stored catalog find their tables by name.
     fn check_hidden(&self) -> Result<()> {
-        let hidden = self.timeline.last().any_hidden().filter(|_| self.has_turn);
+        let hidden = self.timeline.last().any_hidden().filter(|_| self.has_schema_lock);
         let Some(name) = hidden.map(|table| table.name()) else { return Ok(()) };
         Err(Error::unsupported(format!(
             "the stored schema cannot change while a temporary table hides `{name}`"

@@ -21,7 +21,7 @@ use proto::vectors::{Bounds, Query, Ruler, Shortlist};
 use proto::{Key, KeyRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use txn::client::{ReadWrite, Snapshot, View, turn};
+use txn::client::{ReadWrite, Snapshot, View, yield_now};
 
 /// Of n open leaves, a search reads this factor times √n by default.
 const LEAVES_FACTOR: f64 = 3.0;
@@ -211,7 +211,7 @@ impl Clustered<'_> {
             }
             let Some(resume) = page.resume else { break };
             read.ranges = read.rest(&resume);
-            turn().await;
+            yield_now().await;
         }
         if dropped < f64::INFINITY && dropped <= list.horizon() {
             return Ok(None);

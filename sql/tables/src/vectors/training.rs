@@ -3,7 +3,7 @@
 use crate::farm::fingerprint;
 use proto::vectors::{dot, squared_distance};
 use std::collections::BTreeSet;
-use txn::client::turn;
+use txn::client::yield_now;
 
 /// The vectors in a sample for each centroid, and the fewest that a sample should have.
 const SAMPLES_PER_LEAF: usize = 40;
@@ -123,7 +123,7 @@ async fn assign(sample: &[Vec<f32>], clusters: &[(Vec<f32>, usize)]) -> Vec<usiz
             let distances = clusters.iter().map(|(centroid, _)| squared_distance(vector, centroid));
             distances.enumerate().min_by(|one, other| one.1.total_cmp(&other.1)).map(|(at, _)| at)
         }));
-        turn().await;
+        yield_now().await;
     }
     owners
 }

@@ -19,7 +19,7 @@ use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use txn::client::{ReadWrite, turn};
+use txn::client::{ReadWrite, yield_now};
 
 /// A portion of new entries leaves about so many notes: one entry in 32 does (N5).
 const NOTES_PER_PORTION: usize = 32;
@@ -199,7 +199,7 @@ pub(crate) async fn nearest(
         products += vector.len() * leaves.all.len();
         if products > TURN_PRODUCTS {
             products = 0;
-            turn().await;
+            yield_now().await;
         }
     }
     Ok(chosen)

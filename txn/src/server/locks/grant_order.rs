@@ -14,7 +14,7 @@ use std::ops::Bound;
 use truetime::Timestamp;
 
 /// The context for one call to the lock table.
-pub(super) struct Turn<'a> {
+pub(super) struct Round<'a> {
     pub now: Timestamp,
     pub changes: &'a mut Changes,
     /// Spans released during this call. Requests waiting for an overlapping span are retried.
@@ -23,9 +23,9 @@ pub(super) struct Turn<'a> {
     pub due: BTreeSet<Rank>,
 }
 
-impl Turn<'_> {
-    pub fn new(now: Timestamp, changes: &mut Changes) -> Turn<'_> {
-        Turn { now, changes, freed: Vec::new(), due: BTreeSet::new() }
+impl Round<'_> {
+    pub fn new(now: Timestamp, changes: &mut Changes) -> Round<'_> {
+        Round { now, changes, freed: Vec::new(), due: BTreeSet::new() }
     }
 }
 
@@ -44,7 +44,7 @@ fn is_empty(span: &Span) -> bool {
 impl LockTable {
     /// Locks as many of a request's spans as possible. The request is granted if it gets all of
     /// them, and is otherwise queued on the first span that is not free.
-    pub(super) fn advance(&mut self, mut waiting: Waiting, turn: &mut Turn<'_>) {
+    pub(super) fn advance(&mut self, mut waiting: Waiting, round: &mut Round<'_>) {
         self.tries += 1;
         let rank = waiting.rank;
         let txn = rank.who.txn();
@@ -53,13 +53,13 @@ impl LockTable {
             self.work += 1;
             let detail =
                 if waiting.rest.len() < waiting.own { waiting.detail } else { Detail::default() };
-            match self.clear_the_way(rank, &span, claim, turn) {
+            match self.clear_the_way(rank, &span, claim, round) {
                 Availability::Blocked => {
                     if !waiting.queued {
                         self.queues.get_or_default(&span).insert(claim, rank, ());
-                        (waiting.queued, waiting.since) = (true, turn.now);
+                        (waiting.queued, waiting.since) = (true, round.now);
                     }
-                    turn.due.extend(self.passing(rank, &span));
+                    round.due.extend(self.passing(rank, &span));
                     waiting.rest.push((span, claim));
                     if let Some(owner) = self.owners.get_mut(&txn) {
                         owner.tickets.insert(ticket);
@@ -70,7 +70,7 @@ impl LockTable {
                 way => {
                     if std::mem::take(&mut waiting.queued) {
                         self.leave_queue(rank, &span, &claim);
-                        self.waits.add(turn.now, waiting.since, &span);
+                        self.waits.add(round.now, waiting.since, &span);
                     }
                     let needs_lock = match way {
                         Availability::Held if !self.owner(txn).grants.is_empty() => {
@@ -85,9 +85,9 @@ impl LockTable {
                         if !is_spared
                             && self.seniors_waiting(rank.who, &span, claim).next().is_some()
                         {
-                            turn.freed.push(span.clone());
+                            round.freed.push(span.clone());
                         }
-                        self.grant(txn, (span, claim), detail, turn);
+                        self.grant(txn, (span, claim), detail, round);
                     }
                 }
             }
@@ -95,7 +95,7 @@ impl LockTable {
         if let Some(owner) = self.owners.get_mut(&txn) {
             owner.tickets.remove(&ticket);
         }
-        turn.changes.granted.push((txn, ticket));
+        round.changes.granted.push((txn, ticket));
     }
 
     /// Wounds younger and idle holders with conflicting locks. Returns whether the transaction can
@@ -105,7 +105,7 @@ impl LockTable {
         rank: Rank,
         span: &Span,
         claim: Claim,
-        turn: &mut Turn<'_>,
+        round: &mut Round<'_>,
     ) -> Availability {
         let txn = rank.who.txn();
         if is_empty(span) || self.holds(txn, span, &claim) {
@@ -117,11 +117,11 @@ impl LockTable {
             let senior = rank.who < owner.who && !self.spares(txn, owner);
             let yields = owner.is_idle && !has_fault(plants::IDLE_KEEPS_LOCKS);
             if (senior || yields) && !owner.immune {
-                self.wound(other, turn);
+                self.wound(other, round);
                 continue;
             }
             if senior {
-                turn.changes.hindering.insert(other);
+                round.changes.hindering.insert(other);
             }
             blocked = true;
         }
@@ -212,27 +212,27 @@ impl LockTable {
         self.owners.get_mut(&txn).expect("a holder has an entry")
     }
 
-    pub(super) fn wound(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
+    pub(super) fn wound(&mut self, txn: TxnId, round: &mut Round<'_>) {
         assert!(self.owners.get(&txn).is_none_or(|owner| !owner.immune), "X2: {txn} is immune");
-        self.remove(txn, turn);
-        turn.changes.wounded.push(txn);
+        self.remove(txn, round);
+        round.changes.wounded.push(txn);
     }
 
-    pub(super) fn remove(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
+    pub(super) fn remove(&mut self, txn: TxnId, round: &mut Round<'_>) {
         let Some(owner) = self.owners.remove(&txn) else { return };
         self.attempts.remove(&owner.who);
         self.large.remove(&txn);
         self.freed_tables.extend(owner.tables);
         for ticket in owner.tickets {
-            self.stop_waiting(ticket, turn);
+            self.stop_waiting(ticket, round);
         }
         if owner.held.len() > self.sizes.portion_keys && !has_fault(plants::WALKS_ALL) {
             self.ended.insert(txn, (owner.held, owner.grants));
-            return turn.freed.push(Span::Range(KeyRange::all()));
+            return round.freed.push(Span::Range(KeyRange::all()));
         }
         for span in owner.held {
             self.let_go(txn, &span);
-            turn.freed.push(span);
+            round.freed.push(span);
         }
     }
 
@@ -255,10 +255,10 @@ impl LockTable {
     }
 
     /// Removes a transaction that has no locks and waits for none.
-    pub(super) fn forget_if_empty(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
+    pub(super) fn forget_if_empty(&mut self, txn: TxnId, round: &mut Round<'_>) {
         let owner = self.owners.get(&txn);
         if owner.is_some_and(|owner| owner.held.is_empty() && owner.tickets.is_empty()) {
-            self.remove(txn, turn);
+            self.remove(txn, round);
         }
     }
 
@@ -273,15 +273,15 @@ impl LockTable {
         }
     }
 
-    pub(super) fn stop_waiting(&mut self, ticket: Ticket, turn: &mut Turn<'_>) {
+    pub(super) fn stop_waiting(&mut self, ticket: Ticket, round: &mut Round<'_>) {
         let Some(mut waiting) = self.waiting.remove(&ticket) else { return };
         if let Some(owner) = self.owners.get_mut(&waiting.rank.who.txn()) {
             owner.tickets.remove(&ticket);
         }
         if let Some((span, claim)) = waiting.rest.pop() {
             self.leave_queue(waiting.rank, &span, &claim);
-            self.waits.add(turn.now, waiting.since, &span);
-            turn.freed.push(span);
+            self.waits.add(round.now, waiting.since, &span);
+            round.freed.push(span);
         }
     }
 
@@ -298,18 +298,18 @@ impl LockTable {
     /// senior request of each claim in the queues that overlap a freed span. When a request leaves
     /// its queue, the next one with its claim is tried. When it stays blocked, so do its juniors
     /// with that claim. Only other requests from the same transaction are still tried.
-    pub(super) fn wake(&mut self, mut turn: Turn<'_>) {
+    pub(super) fn wake(&mut self, mut round: Round<'_>) {
         loop {
-            for span in std::mem::take(&mut turn.freed) {
+            for span in std::mem::take(&mut round.freed) {
                 let groups = self.queues.overlapping(&span).flat_map(|(_, queue)| queue.groups());
-                turn.due.extend(groups.filter_map(|(_, group)| group.keys().next()));
+                round.due.extend(groups.filter_map(|(_, group)| group.keys().next()));
             }
             // Try seniors first. Otherwise a junior could get a lock only to be wounded
             // immediately.
-            let Some(rank) = turn.due.pop_first() else { return };
+            let Some(rank) = round.due.pop_first() else { return };
             let Some(waiting) = self.waiting.remove(&rank.ticket) else { continue };
             let Some((span, claim)) = waiting.rest.last().cloned() else { continue };
-            self.advance(waiting, &mut turn);
+            self.advance(waiting, &mut round);
             let Some(queue) = self.queues.get(&span) else { continue };
             let Some((_, group)) = queue.groups().find(|(own, _)| **own == claim) else { continue };
             let stays = group.contains_key(&rank);
@@ -318,10 +318,10 @@ impl LockTable {
             let is_unheld = || self.blockers(Some(rank.who.txn()), &span, claim).is_empty();
             if stays && is_unheld() {
                 // Only a queue blocks it, and a patient junior may not stand in that one.
-                turn.due.extend(later.clone().find(|next| self.is_patient(next.who.txn())));
+                round.due.extend(later.clone().find(|next| self.is_patient(next.who.txn())));
             }
             let next = later.next();
-            turn.due.extend(next.filter(|next| !stays || next.who == rank.who));
+            round.due.extend(next.filter(|next| !stays || next.who == rank.who));
         }
     }
 }

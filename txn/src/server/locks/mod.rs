@@ -102,7 +102,7 @@ pub use {escalation::Escalation, report::Held};
 
 use crate::sizes::Sizes;
 use by_claim::ByClaim;
-use grant_order::Turn;
+use grant_order::Round;
 use numbered::Grants;
 use proto::claim::{Claim, Columns};
 use proto::keys::Span;
@@ -406,8 +406,8 @@ impl LockTable {
         let last = self.waiting.last_key_value();
         assert!(last.is_none_or(|(last, _)| *last < ticket), "tickets grow: {ticket}");
         self.sweep(spans.len());
-        let mut turn = Turn::new(now, changes);
-        if !self.owners.contains_key(&txn) && !self.admit(txn, age, &mut turn) {
+        let mut round = Round::new(now, changes);
+        if !self.owners.contains_key(&txn) && !self.admit(txn, age, &mut round) {
             return;
         }
         let Some(owner) = self.owners.get_mut(&txn) else { return };
@@ -418,26 +418,26 @@ impl LockTable {
         spans.reverse();
         self.advance(
             Waiting { rank, rest: spans, own, detail, since: now, queued: false },
-            &mut turn,
+            &mut round,
         );
-        self.wake(turn);
+        self.wake(round);
     }
 
     /// Adds an entry for a new attempt, and wounds earlier attempts of the same age, except immune
     /// ones. If a later attempt is known, adds no entry and returns `false`.
-    fn admit(&mut self, txn: TxnId, age: Age, turn: &mut Turn<'_>) -> bool {
+    fn admit(&mut self, txn: TxnId, age: Age, round: &mut Round<'_>) -> bool {
         let who = Seniority { age, attempt: Reverse(txn) };
         let youngest = Seniority { age, attempt: Reverse(TxnId::default()) };
         let oldest = TxnId { client: u64::MAX, seq: u64::MAX };
         let oldest = Seniority { age, attempt: Reverse(oldest) };
         let others: Vec<Seniority> = self.attempts.range(oldest..=youngest).copied().collect();
         if others.iter().any(|other| *other < who) {
-            turn.changes.wounded.push(txn);
+            round.changes.wounded.push(txn);
             return false;
         }
         for other in others {
             if !self.owners[&other.txn()].immune {
-                self.wound(other.txn(), turn);
+                self.wound(other.txn(), round);
             }
         }
         for span in self.ended.remove(&txn).unwrap_or_default().0 {
@@ -518,7 +518,7 @@ impl LockTable {
         let held = &self.owners[&txn].held;
         let is_large = held.len() > self.sizes.portion_keys;
         let freed = if is_large { vec![Span::Range(KeyRange::all())] } else { held.clone() };
-        self.wake(Turn { freed, ..Turn::new(now, changes) });
+        self.wake(Round { freed, ..Round::new(now, changes) });
     }
 
     /// Releases a transaction's locks, cancels its waiting requests, and wakes the requests that
@@ -533,9 +533,9 @@ impl LockTable {
     /// assert_eq!(changes, Changes::default());
     /// ```
     pub fn release(&mut self, txn: TxnId, now: Timestamp, changes: &mut Changes) {
-        let mut turn = Turn::new(now, changes);
-        self.remove(txn, &mut turn);
-        self.wake(turn);
+        let mut round = Round::new(now, changes);
+        self.remove(txn, &mut round);
+        self.wake(round);
     }
 
     /// Shrinks each of a transaction's locks to the parts that `of` returns for its span. Does
@@ -564,7 +564,7 @@ impl LockTable {
     ) {
         let is_free = |owner: &&mut Owner| !owner.immune && owner.tickets.is_empty();
         let Some(owner) = self.owners.get_mut(&txn).filter(is_free) else { return };
-        let mut turn = Turn::new(now, changes);
+        let mut round = Round::new(now, changes);
         (owner.bytes, owner.reaches) = Default::default();
         for span in std::mem::take(&mut owner.held) {
             let left = of(&span);
@@ -585,11 +585,11 @@ impl LockTable {
                 }
             }
             if !is_whole {
-                turn.freed.push(span);
+                round.freed.push(span);
             }
         }
-        self.forget_if_empty(txn, &mut turn);
-        self.wake(turn);
+        self.forget_if_empty(txn, &mut round);
+        self.wake(round);
     }
 
     /// Cancels one waiting request. Its transaction keeps its locks, but is forgotten if it has no
@@ -613,10 +613,10 @@ impl LockTable {
         let Some(txn) = self.waiting.get(&ticket).map(|waiting| waiting.rank.who.txn()) else {
             return;
         };
-        let mut turn = Turn::new(now, changes);
-        self.stop_waiting(ticket, &mut turn);
-        self.forget_if_empty(txn, &mut turn);
-        self.wake(turn);
+        let mut round = Round::new(now, changes);
+        self.stop_waiting(ticket, &mut round);
+        self.forget_if_empty(txn, &mut round);
+        self.wake(round);
     }
 
     /// Returns the spans that a transaction has read: all its locked spans except the `written`

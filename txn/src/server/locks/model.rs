@@ -227,7 +227,7 @@ impl Locks {
         for (ticket, waiting) in &self.table.waiting {
             let (mut table, changes) = (self.table.clone(), &mut Changes::default());
             table.waiting.remove(ticket);
-            table.advance(waiting.clone(), &mut Turn::new(NOW, changes));
+            table.advance(waiting.clone(), &mut Round::new(NOW, changes));
             let rest = table.waiting.get(ticket).map(|waiting| waiting.rest.len());
             if rest != Some(waiting.rest.len()) || !changes.wounded.is_empty() {
                 return Err(("X2", format!("ticket {ticket} waits without a reason")));

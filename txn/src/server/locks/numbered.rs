@@ -9,7 +9,7 @@
 //! requests are the exception, and no other request relies on them.
 
 use super::escalation::{bytes_of, table_of};
-use super::grant_order::Turn;
+use super::grant_order::Round;
 use super::{Changes, LockTable, Rank, Ticket, Waiting};
 use crate::plants;
 use proto::claim::Claim;
@@ -113,7 +113,7 @@ impl LockTable {
         txn: TxnId,
         (span, claim): (Span, Claim),
         request: Detail,
-        turn: &mut Turn<'_>,
+        round: &mut Round<'_>,
     ) {
         let Detail { number, aim, .. } = request;
         let owner = self.owner(txn);
@@ -123,7 +123,7 @@ impl LockTable {
             span => span,
         };
         if owner.is_passing {
-            turn.freed.push(span.clone()); // the senior must now deal with a holder
+            round.freed.push(span.clone()); // the senior must now deal with a holder
         }
         if aim == Aim::Table {
             owner.tables.insert(table_of(span.start()));
@@ -142,7 +142,7 @@ impl LockTable {
                 grants.by_number.entry(number).or_default().push(span.clone());
             }
         }
-        self.hold(txn, span, claim, turn.now);
+        self.hold(txn, span, claim, round.now);
     }
 
     /// Frees the locks and ends the waits of some requests, unless the attempt is immune. Locks that
@@ -156,11 +156,11 @@ impl LockTable {
         changes: &mut Changes,
     ) {
         let Some(owner) = self.owners.get(&txn).filter(|owner| !owner.immune) else { return };
-        let (who, mut turn) = (owner.who, Turn::new(now, changes));
+        let (who, mut round) = (owner.who, Round::new(now, changes));
         let numbers = release.first.max(1)..=release.last;
         let mut again = Vec::new();
         if !numbers.is_empty() {
-            again = self.take_back(txn, numbers, &release.part, &mut turn);
+            again = self.take_back(txn, numbers, &release.part, &mut round);
         }
         if let Part::Yielded(passing) = &release.part {
             let known = Vec::from_iter(
@@ -169,7 +169,7 @@ impl LockTable {
             for other in known {
                 self.owner(txn).passing.insert(*other);
                 self.owner(*other).is_passing = true;
-                turn.due.extend(self.ranks_of(*other));
+                round.due.extend(self.ranks_of(*other));
             }
             again.reverse();
             let detail =
@@ -177,11 +177,11 @@ impl LockTable {
             let (rank, own) = (Rank { who, ticket }, again.len());
             self.advance(
                 Waiting { rank, rest: again, own, detail, since: now, queued: false },
-                &mut turn,
+                &mut round,
             );
         }
-        self.forget_if_empty(txn, &mut turn);
-        self.wake(turn);
+        self.forget_if_empty(txn, &mut round);
+        self.wake(round);
     }
 
     /// Returns the spans that the requests have held or waited for.
@@ -190,7 +190,7 @@ impl LockTable {
         txn: TxnId,
         numbers: RangeInclusive<u32>,
         part: &Part,
-        turn: &mut Turn<'_>,
+        round: &mut Round<'_>,
     ) -> Vec<(Span, Claim)> {
         let keys = if let Part::Keys(keys) = part { Some(BTreeSet::from_iter(keys)) } else { None };
         let is_meant = |span: &Span| {
@@ -205,16 +205,16 @@ impl LockTable {
         }
         let spans = BTreeSet::from_iter(taken.iter().map(|(span, _)| span));
         if spans.len() > self.sizes.portion_keys {
-            turn.freed.push(Span::Range(KeyRange::all()));
+            round.freed.push(Span::Range(KeyRange::all()));
         } else {
-            turn.freed.extend(spans.iter().copied().cloned());
+            round.freed.extend(spans.iter().copied().cloned());
         }
         self.unite_again(txn, spans);
         for Rank { ticket, .. } in self.ranks_of(txn).into_iter().filter(|_| keys.is_none()) {
             let Waiting { rest, own, detail, .. } = &self.waiting[&ticket];
             if numbers.contains(&detail.number) {
                 taken.extend(rest.iter().take(*own).rev().cloned());
-                self.stop_waiting(ticket, turn);
+                self.stop_waiting(ticket, round);
             }
         }
         taken
