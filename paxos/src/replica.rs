@@ -98,7 +98,7 @@ pub struct Replica {
     pub(crate) stands_still: bool,
     /// Whether the tablet is damaged; see `refill`.
     pub(crate) wants_tablet: bool,
-    /// A slow disk is tolerated until this time; see [`be_patient`](Self::be_patient).
+    /// A slow disk is tolerated until this time; see [`tolerate_slow_disk`](Self::tolerate_slow_disk).
     pub(crate) slow_disk_until: Timestamp,
     /// Messages that wait for the entry at their key; see `early`.
     pub(crate) early: BTreeMap<Slot, Accept>,
@@ -329,7 +329,7 @@ impl Replica {
     /// Keeps a leader from stepping down before `until`, even if its own disk or the other members
     /// are slow to answer. The server calls this before a long disk write. Such a write delays all
     /// answers, because a disk confirms writes in order (P1).
-    pub fn be_patient(&mut self, until: Timestamp) {
+    pub fn tolerate_slow_disk(&mut self, until: Timestamp) {
         self.slow_disk_until = until.max(self.slow_disk_until);
     }
 

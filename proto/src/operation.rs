@@ -77,11 +77,11 @@ pub enum Operation {
     Ask(Question),
     /// Report that the client with this id has lost its connection to a relay (X25).
     Left(u64),
-    /// Report that a patient attempt has waited long for a lock, or no longer does (G23).
+    /// Report that a non-preemptive attempt has waited long for a lock, or no longer does (G23).
     Stall {
         /// The attempt.
         txn: TxnId,
-        /// Whether older patient transactions may wound it.
+        /// Whether older non-preemptive transactions may wound it.
         is_stalled: bool,
     },
     /// Free some locks of an attempt (G48).
@@ -160,11 +160,11 @@ pub enum Manner {
     /// It wounds the younger ones (X2).
     #[default]
     Wounding,
-    /// It also waits for a younger one, if that is patient and not stalled (G23).
-    Patient,
-    /// It is patient, but fails with `FailedPrecondition` instead of waiting or wounding (G25).
+    /// It also waits for a younger one, if that is non-preemptive and not stalled (G23).
+    NonPreemptive,
+    /// It is non-preemptive, but fails with `FailedPrecondition` instead of waiting or wounding (G25).
     NoWait,
-    /// It waits for a younger one that is patient, but any older one wounds it (G49).
+    /// It waits for a younger one that is non-preemptive, but any older one wounds it (G49).
     Sparing,
 }
 

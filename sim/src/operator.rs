@@ -142,9 +142,9 @@ impl Operator {
         // Rows are small here, so half of the seeds use fragments of just a few rows to move
         // ranges.
         let fragment_bytes = if seed.is_multiple_of(2) { 100 } else { config.fragment_bytes };
-        let patient = ClientConfig { operation_ms: 3_000, fragment_bytes, ..config.clone() };
+        let for_moves = ClientConfig { operation_ms: 3_000, fragment_bytes, ..config.clone() };
         Operator {
-            mover: client(&port, &world.options, 1_001, patient),
+            mover: client(&port, &world.options, 1_001, for_moves),
             keys,
             client: client(&port, &world.options, 1_000, config),
             port: world.client_port(),
@@ -199,12 +199,12 @@ impl Operator {
             _ => self.part(),
         };
         let to = GroupId(self.rng.random_range(1..=self.options.groups));
-        let patience_us = pick(&mut self.rng, &[100_000, 1_000_000, 3_000_000]);
+        let limit_us = pick(&mut self.rng, &[100_000, 1_000_000, 3_000_000]);
         let port = self.port.clone();
-        let patience = port.sleep(Duration::from_micros(patience_us));
+        let limit = port.sleep(Duration::from_micros(limit_us));
         let on_progress = |_| {};
         let moving = pin!(self.mover.move_range(&range, to, &on_progress));
-        let at = match select(moving, patience).await {
+        let at = match select(moving, limit).await {
             Either::Left((Ok(moved), _)) => Some(moved.at),
             Either::Left((Err(_), _)) | Either::Right(_) => None,
         };

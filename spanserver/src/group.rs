@@ -420,9 +420,9 @@ impl Group {
         self.take(px, mine);
     }
 
-    /// Tolerates a slow disk up to the time `until`; see [`Replica::be_patient`].
+    /// Tolerates a slow disk up to the time `until`; see [`Replica::tolerate_slow_disk`].
     pub(crate) fn tolerate_slow_disk(&mut self, until: Timestamp) {
-        self.replica.be_patient(until);
+        self.replica.tolerate_slow_disk(until);
     }
 
     /// Sets the levels. The universe level is never lowered, because the group may already have

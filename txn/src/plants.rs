@@ -107,7 +107,7 @@ proto::faults! {
         NOTES_SURVIVE_ROLLBACK "notes-survive-rollback" "F2",
     }
     Migrations {
-        /// A grant to a patient transaction does not report `s_max`.
+        /// A grant to a non-preemptive transaction does not report `s_max`.
         GRANT_WITHOUT_TIME "grant-without-time" "G44",
         /// At READ COMMITTED, a statement uses a row that has changed since its snapshot.
         STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
@@ -117,7 +117,7 @@ proto::faults! {
         BLOCK_SURVIVES_WRITE "block-survives-write" "K15",
     }
     Schedules {
-        /// A patient transaction never wounds another one, so a deadlock lasts.
+        /// A non-preemptive transaction never wounds another one, so a deadlock lasts.
         STALLED_SPARED "stalled-spared" "G23",
         /// A statement keeps a snapshot from before a table lock has ended.
         LATE_SNAPSHOT "late-snapshot" "G45",

@@ -39,8 +39,8 @@ scripts! { groups:
     fence
     keys_move
     new_leader
+    non_preemptive_deadlock
     optimistic_commit
-    patient_deadlock
     portions
     prepare_refused
     read_only_participant

@@ -69,7 +69,7 @@ fn act<T: Send + 'static>(
 /// The first violation.
 pub fn closed_port(seed: u64) -> Result<(), Violation> {
     let (mut stage, leader) = stage(seed)?;
-    stage.world.patient(leader).is_closed = true;
+    stage.world.health_of(leader).is_closed = true;
     match write(&mut stage, &[true, true])? {
         Some(Ok(())) => Ok(()),
         other => Err(violation("Y14", format!("no write while {leader} is closed: {other:?}"))),
@@ -84,7 +84,7 @@ pub fn full_disks(seed: u64) -> Result<(), Violation> {
     let (mut stage, _) = stage(seed)?;
     for full in [1, 2, 3, 0] {
         for node in stage.world.node_ids() {
-            stage.world.patient(node).is_full = node.0 <= full;
+            stage.world.health_of(node).is_full = node.0 <= full;
         }
         stage.world.run_for(2 * SECOND_US)?;
         for stores in [&[true][..], &[false, true], &[true, false], &[false, false]] {
@@ -164,7 +164,7 @@ pub fn swapped_addresses(seed: u64) -> Result<(), Violation> {
         stage.world.run_for(2 * SECOND_US)?;
         for node in stage.world.node_ids() {
             stage.world.crash(node);
-            stage.world.patient(node).address_taken_by =
+            stage.world.health_of(node).address_taken_by =
                 is_swapped.then_some(NodeId(node.0 % 3 + 1));
             stage.world.schedule(0, Action::Restart { node });
         }

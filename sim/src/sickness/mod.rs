@@ -54,7 +54,7 @@ pub(crate) enum Event {
 
 /// What is wrong with a machine, and what its process knows about the others.
 #[derive(Default)]
-pub(crate) struct Patient {
+pub(crate) struct Health {
     peers: Option<Peers>,
     /// The number of the open call to each node.
     calls: BTreeMap<NodeId, u64>,
@@ -75,7 +75,7 @@ pub(crate) struct Patient {
 pub(crate) struct Sickness {
     ailment: Option<Ailment>,
     rng: SeededRng,
-    patients: BTreeMap<NodeId, Patient>,
+    health: BTreeMap<NodeId, Health>,
     /// The earlier copy of a disk, and the right clock of a node that has a wrong one.
     copy: Option<(NodeId, Memory)>,
     right_clock: Option<(NodeId, truetime::providers::Skew)>,
@@ -140,10 +140,10 @@ fn violation(rule: &str, message: String) -> Violation {
 impl World {
     /// Turns probes on. Call this before the first event.
     pub(crate) fn fall_sick(&mut self, ailment: Option<Ailment>, seed: u64) {
-        let patients = self.node_ids().into_iter().map(|node| (node, Patient::default())).collect();
+        let health = self.node_ids().into_iter().map(|node| (node, Health::default())).collect();
         let (rng, salvaged) = (stream(seed, 65), Vec::new());
         let (copy, right_clock) = (None, None);
-        let sickness = Sickness { ailment, rng, patients, copy, right_clock, salvaged, cases: 0 };
+        let sickness = Sickness { ailment, rng, health, copy, right_clock, salvaged, cases: 0 };
         self.sickness = Some(Box::new(sickness));
         self.schedule(0, Action::Sick(None, Event::Worsen));
     }
@@ -152,31 +152,31 @@ impl World {
     /// `evict=off`. Call this before the first event.
     pub fn compare_clocks(&mut self, kept: impl Iterator<Item = NodeId>) {
         self.fall_sick(None, self.seed);
-        kept.for_each(|node| self.patient(node).keeps_clock = true);
+        kept.for_each(|node| self.health_of(node).keeps_clock = true);
     }
 
     fn sick(&mut self) -> &mut Sickness {
         self.sickness.as_mut().expect("only a sick world has these events")
     }
 
-    fn patient(&mut self, node: NodeId) -> &mut Patient {
-        self.sick().patients.entry(node).or_default()
+    fn health_of(&mut self, node: NodeId) -> &mut Health {
+        self.sick().health.entry(node).or_default()
     }
 
-    fn is(&self, node: NodeId, state: impl Fn(&Patient) -> bool) -> bool {
-        self.sickness.as_ref().and_then(|sick| sick.patients.get(&node)).is_some_and(state)
+    fn is(&self, node: NodeId, state: impl Fn(&Health) -> bool) -> bool {
+        self.sickness.as_ref().and_then(|sick| sick.health.get(&node)).is_some_and(state)
     }
 
     pub(crate) fn has_old_disk(&self, node: NodeId) -> bool {
-        self.is(node, |patient| patient.has_old_disk)
+        self.is(node, |health| health.has_old_disk)
     }
 
     pub(crate) fn has_wrong_clock(&self, node: NodeId) -> bool {
-        self.is(node, |patient| patient.has_wrong_clock)
+        self.is(node, |health| health.has_wrong_clock)
     }
 
     pub(crate) fn refuses_calls(&self, node: NodeId) -> bool {
-        self.is(node, |patient| patient.is_closed)
+        self.is(node, |health| health.is_closed)
     }
 
     pub(crate) fn sick_event(&mut self, event: Event) -> Result<(), Violation> {
@@ -221,7 +221,7 @@ impl World {
         self.note(|| format!("{node} gets an old copy of its disk"));
         self.crash(node);
         self.node(node).engine = Arc::new(copy);
-        self.patient(node).has_old_disk = true;
+        self.health_of(node).has_old_disk = true;
         self.sick().cases += 1;
     }
 
@@ -256,18 +256,18 @@ impl World {
         let is_spare = is_known && others.any(|other| is_intact(&other) && last(other) == longest);
         if self.faults.injecting && is_spare && is_intact(&node) {
             self.note(|| format!("a block of {group} on {node} is damaged"));
-            self.patient(node).damaged.insert(group, false);
+            self.health_of(node).damaged.insert(group, false);
             self.sick().cases += 1;
             // A leader that does not know its damage may truncate what the last intact replica needs.
-            let patients = self.sick().patients.values_mut();
-            let mut all = Vec::from_iter(patients.filter_map(|of| of.damaged.get_mut(&group)));
+            let health = self.sick().health.values_mut();
+            let mut all = Vec::from_iter(health.filter_map(|of| of.damaged.get_mut(&group)));
             if all.len() > 1 {
                 all.iter_mut().for_each(|found| **found = true);
             }
         }
         for node in self.node_ids() {
             let verifies = self.sick().rng.random_bool(0.3) || !self.faults.injecting;
-            self.patient(node).damaged.values_mut().for_each(|found| *found |= verifies);
+            self.health_of(node).damaged.values_mut().for_each(|found| *found |= verifies);
             let life = self.node(node).life;
             for input in self.damage_reports(node) {
                 self.schedule(0, Action::Come { node, life, input });
@@ -277,15 +277,15 @@ impl World {
 
     /// The inputs that tell a server which of its tablets are known to be damaged.
     pub(crate) fn damage_reports(&self, node: NodeId) -> Vec<Input> {
-        let patient = self.sickness.as_ref().and_then(|sick| sick.patients.get(&node));
-        let found = patient.into_iter().flat_map(|of| &of.damaged).filter(|(_, found)| **found);
+        let health = self.sickness.as_ref().and_then(|sick| sick.health.get(&node));
+        let found = health.into_iter().flat_map(|of| &of.damaged).filter(|(_, found)| **found);
         found.map(|(group, _)| Input::Damaged(*group)).collect()
     }
 
     /// Whether a read of a tablet meets damage. The node then knows of it.
     pub(crate) fn meets_damage(&mut self, node: NodeId, group: GroupId) -> bool {
         let Some(sick) = &mut self.sickness else { return false };
-        let damaged = sick.patients.get_mut(&node).and_then(|of| of.damaged.get_mut(&group));
+        let damaged = sick.health.get_mut(&node).and_then(|of| of.damaged.get_mut(&group));
         let met = damaged.filter(|_| sick.rng.random_bool(0.5));
         met.map(|found| *found = true).is_some()
     }
@@ -296,7 +296,7 @@ impl World {
             if let WriteOp::InstallStage { group } | WriteOp::DropTablet { group } = op
                 && self.sickness.is_some()
             {
-                self.patient(node).damaged.remove(group);
+                self.health_of(node).damaged.remove(group);
             }
         }
     }
@@ -309,7 +309,7 @@ impl World {
             self.node(node)
                 .skew
                 .set(|skew| *skew = truetime::providers::Skew { lost: false, ..right });
-            self.patient(node).has_wrong_clock = false;
+            self.health_of(node).has_wrong_clock = false;
             self.note(|| format!("{node} gets its right clock again"));
             self.crash(node);
             self.schedule(0, Action::Restart { node });
@@ -320,7 +320,7 @@ impl World {
             self.crash(node);
             self.node(node).skew.set(|skew| skew.set_offset(now_ns, off_s * 1_000_000_000));
             self.sick().right_clock = Some((node, right));
-            self.patient(node).has_wrong_clock = true;
+            self.health_of(node).has_wrong_clock = true;
             self.sick().cases += 1;
         }
     }
@@ -329,11 +329,11 @@ impl World {
     fn check_recovery(&mut self) -> Result<(), Violation> {
         self.run_for(20 * self.options.lease_ms * 1_000)?;
         let running = BTreeSet::from_iter(self.servers().map(|(node, _)| node));
-        for (node, patient) in &self.sick().patients {
-            if let Some(group) = patient.damaged.keys().next() {
+        for (node, health) in &self.sick().health {
+            if let Some(group) = health.damaged.keys().next() {
                 return Err(violation("Y5", format!("{group} on {node} is still damaged")));
             }
-            if patient.has_old_disk && running.contains(node) {
+            if health.has_old_disk && running.contains(node) {
                 return Err(violation("Y3", format!("{node} still runs on its old disk")));
             }
         }

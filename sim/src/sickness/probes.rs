@@ -51,8 +51,8 @@ impl World {
         let others = Vec::from_iter(self.node_ids().into_iter().filter(|other| *other != node));
         peers.set_others(others.iter().copied().collect());
         self.node(node).clock.set_doubt(peers.doubt());
-        self.patient(node).peers = Some(peers);
-        self.patient(node).calls.clear();
+        self.health_of(node).peers = Some(peers);
+        self.health_of(node).calls.clear();
         let life = self.node(node).life;
         for to in others {
             self.step_in(
@@ -74,11 +74,11 @@ impl World {
     }
 
     fn peers_of(&self, node: NodeId) -> Option<&Peers> {
-        self.sickness.as_ref()?.patients.get(&node)?.peers.as_ref()
+        self.sickness.as_ref()?.health.get(&node)?.peers.as_ref()
     }
 
     fn peers(&mut self, node: NodeId) -> &mut Peers {
-        self.patient(node).peers.as_mut().expect("a running node has peers")
+        self.health_of(node).peers.as_mut().expect("a running node has peers")
     }
 
     fn vitals(&mut self, node: NodeId) -> Vitals {
@@ -88,8 +88,8 @@ impl World {
         Vitals {
             synced,
             clock,
-            keeps_clock: self.patient(node).keeps_clock,
-            is_full: self.patient(node).is_full,
+            keeps_clock: self.health_of(node).keeps_clock,
+            is_full: self.health_of(node).is_full,
             is_starved: false,
             is_exhausted: false,
         }
@@ -115,13 +115,13 @@ impl World {
             None => [250_000, 1_000_000].map(|ns| self.options.lease_ms * ns),
         };
         let is_calling = self.up(from) && self.nodes[&from].life == life;
-        let is_open = is_calling && self.patient(from).calls.get(&to) == Some(&number);
+        let is_open = is_calling && self.health_of(from).calls.get(&to) == Some(&number);
         match phase {
             Phase::Begin if is_calling => {
                 let before = self.vitals(from);
                 let probe = self.peers(from).probe(to, before);
-                self.patient(from).calls.insert(to, number);
-                let reached = self.patient(to).address_taken_by.unwrap_or(to);
+                self.health_of(from).calls.insert(to, number);
+                let reached = self.health_of(to).address_taken_by.unwrap_or(to);
                 self.send_step(
                     from,
                     reached,
@@ -149,14 +149,14 @@ impl World {
             Phase::GiveUp if is_open => self.peers(from).failed(to),
             Phase::Begin | Phase::Return(..) | Phase::GiveUp => return Ok(()),
         }
-        self.patient(from).calls.remove(&to);
+        self.health_of(from).calls.remove(&to);
         self.step_in(pause_ns, Step(Dial { number: number + 1, ..dial }, Phase::Begin));
         self.conclude(from)
     }
 
     /// Acts on what a node knows.
     fn conclude(&mut self, node: NodeId) -> Result<(), Violation> {
-        let is_full = self.patient(node).is_full;
+        let is_full = self.health_of(node).is_full;
         let peers = self.peers(node);
         let (writes, doubt, is_closed) = (peers.take_writes(), peers.doubt(), peers.is_closed());
         let (witness, contradictions, mut full) =

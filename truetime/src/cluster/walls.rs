@@ -11,9 +11,9 @@ use std::ops::RangeInclusive;
 const SECOND_NS: u64 = 1_000 * MS;
 const HOUR_NS: u64 = 3_600 * SECOND_NS;
 const DAY_NS: i128 = 24 * HOUR_NS as i128;
-/// A running clock jumps over such a lag, once that has lasted for [`PATIENCE_NS`].
+/// A running clock jumps over such a lag, once that has lasted for [`LAG_TOLERATED_NS`].
 const LAGS: RangeInclusive<i128> = 5 * SECOND_NS as i128..=DAY_NS;
-const PATIENCE_NS: u64 = 30 * SECOND_NS;
+const LAG_TOLERATED_NS: u64 = 30 * SECOND_NS;
 /// A keeper waits this long for others to fall silent too.
 const ALONE_NS: u64 = 10 * SECOND_NS;
 /// A cold start goes at most this far without a confirmation.
@@ -111,8 +111,8 @@ impl ServerTime {
         let Distance { lags_since_ns, barred_until_ns, .. } = self.distance;
         let since_ns = target.map(|_| lags_since_ns.unwrap_or(local_ns));
         self.distance.lags_since_ns = since_ns;
-        let patience_ns = if self.trial.hastens() { 0 } else { PATIENCE_NS };
-        let is_due = local_ns >= barred_until_ns.max(since_ns? + patience_ns);
+        let tolerated_ns = if self.trial.hastens() { 0 } else { LAG_TOLERATED_NS };
+        let is_due = local_ns >= barred_until_ns.max(since_ns? + tolerated_ns);
         let is_joined = |(node, peer): (u32, &Peer)| node != self.node && peer.report.is_jumping;
         target.filter(|_| is_due || self.heard_keepers(local_ns).any(is_joined))
     }

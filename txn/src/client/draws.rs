@@ -67,7 +67,7 @@ impl Client {
             let (next, _) = txn.ask_counter(key, 0).await?;
             Err::<(), _>(Ended::Early(Some((next, Timestamp::MIN))))
         };
-        let waiting = Waiting { manner: Manner::Patient, limit: Some(limit), arbiter: None };
+        let waiting = Waiting { manner: Manner::NonPreemptive, limit: Some(limit), arbiter: None };
         match self.run_as(Begin { waiting, ..Begin::default() }, look).await {
             Err(Ended::Failed(error)) => Err(error),
             Err(Ended::Early(drawn)) => Ok(drawn.map(|(next, _)| next)),

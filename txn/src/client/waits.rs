@@ -1,4 +1,4 @@
-//! Waits for locks: those of patient transactions, and those with a time limit (G23, G25, G49).
+//! Waits for locks: those of non-preemptive transactions, and those with a time limit (G23, G25, G49).
 
 use super::{Isolation, ReadWrite};
 use futures::future::{BoxFuture, Either, join_all, pending, select};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
 
-/// After this time, a patient transaction's wait may be a deadlock.
+/// After this time, a non-preemptive transaction's wait may be a deadlock.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 /// A table lock holds up many others, so it looks for a cycle this early.
@@ -54,7 +54,7 @@ pub struct Waiting {
 pub(super) struct Waits {
     manner: Manner,
     limit: Option<Duration>,
-    /// Whether a request without a wait has made it patient in some group.
+    /// Whether a request without a wait has made it non-preemptive in some group.
     has_tried: bool,
     /// Is `None` unless [`ReadWrite::time_for_locks`] was called.
     stopwatch: Option<Stopwatch>,
@@ -63,13 +63,13 @@ pub(super) struct Waits {
 impl Waits {
     pub fn new(waiting: &Waiting, isolation: Isolation) -> Waits {
         let manner =
-            if isolation.locks_writes_at_once() { Manner::Patient } else { waiting.manner };
+            if isolation.locks_writes_at_once() { Manner::NonPreemptive } else { waiting.manner };
         Waits { manner, limit: waiting.limit, ..Waits::default() }
     }
 
     /// Whether an older transaction may wait for this one, so that its own waits can close a cycle.
     fn may_be_spared(&self) -> bool {
-        self.has_tried || self.manner == Manner::Patient
+        self.has_tried || self.manner == Manner::NonPreemptive
     }
 }
 
@@ -118,9 +118,9 @@ impl Drop for Marked<'_> {
 }
 
 impl ReadWrite {
-    /// Makes the attempt patient from now on. It must then hold all its locks before it commits.
-    pub fn be_patient(&self) {
-        self.shared.state.lock().waits.manner = Manner::Patient;
+    /// Makes the attempt non-preemptive from now on. It must then hold all its locks before it commits.
+    pub fn stop_preempting(&self) {
+        self.shared.state.lock().waits.manner = Manner::NonPreemptive;
     }
 
     /// Whether an arbiter ends the attempt's deadlocks. It can then take locks in the order in which

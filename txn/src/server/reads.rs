@@ -32,7 +32,7 @@ pub struct ReadTag {
     /// The read timestamp, or `MAX` for a locking read.
     pub at: Timestamp,
     /// For a locking read, the newest timestamp in [`ReadJob::unapplied`], or `s_max` if the read
-    /// only locks a range, or is patient (G44).
+    /// only locks a range, or is non-preemptive (G44).
     pub ahead: Timestamp,
     /// The tablet's version number when the read began. The number increases when the tablet is
     /// replaced or partly dropped, which invalidates the read's result.
@@ -499,7 +499,7 @@ impl Leader<'_> {
         let tablet = self.reads.tablet;
         let mut unapplied = self.unapplied_in(|| what.spans());
         let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
-        if matches!(read.manner, Manner::Patient | Manner::NoWait) {
+        if matches!(read.manner, Manner::NonPreemptive | Manner::NoWait) {
             ahead = ahead.max(self.reported_grant_time()); // G44
         }
         if let Some(found) = read.stale {

@@ -61,15 +61,16 @@ impl FromStr for Mode {
     }
 }
 
-/// The manner of a request, written `Wounding`, `Patient` or `NoWait`.
+/// The manner of a request, written `Wounding`, `NonPreemptive` or `NoWait`.
 #[derive(Clone, Copy, Default)]
 pub struct Manner(pub operation::Manner);
 
 impl FromStr for Manner {
     type Err = String;
     fn from_str(word: &str) -> Result<Manner, String> {
-        use operation::Manner::{NoWait, Patient, Wounding};
-        let named = [Wounding, Patient, NoWait].into_iter().find(|of| format!("{of:?}") == word);
+        use operation::Manner::{NoWait, NonPreemptive, Wounding};
+        let named =
+            [Wounding, NonPreemptive, NoWait].into_iter().find(|of| format!("{of:?}") == word);
         named.map(Manner).ok_or_else(|| format!("invalid manner `{word}`"))
     }
 }

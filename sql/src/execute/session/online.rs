@@ -135,9 +135,9 @@ impl Session {
             return Ok(TableLocks::default());
         }
         let lock = async {
-            let (mut patience, mut aborts) = (is_concurrent.then_some(FIRST_TRY), 0);
+            let (mut queue_limit, mut aborts) = (is_concurrent.then_some(FIRST_TRY), 0);
             loop {
-                match self.try_online(wanted, &mut patience).await {
+                match self.try_online(wanted, &mut queue_limit).await {
                     Ok(Some(locks)) => {
                         if let Some((holder, _, outranking)) = &mut *locks.0.lock() {
                             *outranking = self.rules.outrank(holder);
@@ -157,13 +157,13 @@ impl Session {
     async fn try_online(
         &self,
         wanted: Wanted<'_>,
-        patience: &mut Option<Duration>,
+        queue_limit: &mut Option<Duration>,
     ) -> Result<Option<TableLocks>> {
         let (database, rules) = (&self.database, &*self.rules);
         let usual = rules.waiting();
-        let own_limit = patience.filter(|own| usual.limit.is_none_or(|limit| *own < limit));
+        let own_limit = queue_limit.filter(|own| usual.limit.is_none_or(|limit| *own < limit));
         let waiting =
-            Waiting { manner: Manner::Patient, limit: own_limit.or(usual.limit), ..usual };
+            Waiting { manner: Manner::NonPreemptive, limit: own_limit.or(usual.limit), ..usual };
         let txn = database.client.begin_as(Begin { waiting, ..Begin::default() })?;
         let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()), None)).into());
         let mut held = Held::default();
@@ -180,7 +180,7 @@ impl Session {
                 Err(error) if own_limit.is_some() && error.is_busy() => {
                     let blockers = self.blockers_of(txn.id()).await;
                     locks.release();
-                    *patience = own_limit.map(|limit| limit.saturating_mul(2));
+                    *queue_limit = own_limit.map(|limit| limit.saturating_mul(2));
                     return self.await_end_of(blockers).await.map(|()| None);
                 }
                 Err(error) => return Err(repeated_victim(error, rules)),

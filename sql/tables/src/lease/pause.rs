@@ -36,7 +36,7 @@ impl Schema {
     /// # Errors
     /// The wait has ended without the lock.
     pub async fn take_schema_lock(&self, txn: &ReadWrite) -> Result<()> {
-        txn.be_patient();
+        txn.stop_preempting();
         let key = self.prefix.key(&root_rows::key(root_rows::SCHEMA_LOCK, b""));
         Ok(txn.get_many(&[key], LockMode::Exclusive).await.map(drop)?)
     }

@@ -22,9 +22,9 @@ const REFUSED_FOR: Duration = Duration::from_secs(1);
 const SILENT_FOR: Duration = Duration::from_millis(10);
 const SILENT_FACTOR: u32 = 10;
 /// How long to wait for a node with no measured round trip before also asking another node.
-/// `PATIENCE_US` gives the limits of this wait for all nodes.
-const PATIENCE_FIRST_US: u64 = 20_000;
-const PATIENCE_US: std::ops::RangeInclusive<u64> = 1_000..=500_000;
+/// `HEDGE_AFTER_US` gives the limits of this wait for all nodes.
+const HEDGE_AFTER_FIRST_US: u64 = 20_000;
+const HEDGE_AFTER_US: std::ops::RangeInclusive<u64> = 1_000..=500_000;
 /// A hedged request is an extra request sent to another node when the first node is slow. Each
 /// request earns `HEDGE_EARNED` credits, and each hedged request costs `HEDGE_COST`. The balance is
 /// capped at `HEDGE_SAVED_MAX`, enough for ten hedged requests. In the long run, at most a tenth of
@@ -98,8 +98,8 @@ impl Distances {
     pub fn hedge_after(&self, node: NodeId) -> Duration {
         let slack = |trip: &RoundTrip| (4 * trip.deviation_us).max(trip.mean_us / 4);
         let known = self.nodes.get(&node);
-        let usual = known.map_or(PATIENCE_FIRST_US, |trip| trip.mean_us + slack(trip));
-        Duration::from_micros(usual.clamp(*PATIENCE_US.start(), *PATIENCE_US.end()))
+        let usual = known.map_or(HEDGE_AFTER_FIRST_US, |trip| trip.mean_us + slack(trip));
+        Duration::from_micros(usual.clamp(*HEDGE_AFTER_US.start(), *HEDGE_AFTER_US.end()))
     }
 
     /// Whether the reads at one of these nodes have taken as long as a distant one's.

@@ -80,8 +80,10 @@ impl LockTable {
                     };
                     if needs_lock {
                         // A senior that it has passed may now wound it.
-                        let is_spared =
-                            self.owners.get(&txn).is_some_and(|of| of.is_patient && !of.is_stalled);
+                        let is_spared = self
+                            .owners
+                            .get(&txn)
+                            .is_some_and(|of| of.is_non_preemptive && !of.is_stalled);
                         if !is_spared
                             && self.seniors_waiting(rank.who, &span, claim).next().is_some()
                         {
@@ -317,8 +319,8 @@ impl LockTable {
             let mut later = group.range(after).map(|(next, ())| *next);
             let is_unheld = || self.blockers(Some(rank.who.txn()), &span, claim).is_empty();
             if stays && is_unheld() {
-                // Only a queue blocks it, and a patient junior may not stand in that one.
-                round.due.extend(later.clone().find(|next| self.is_patient(next.who.txn())));
+                // Only a queue blocks it, and a non-preemptive junior may not stand in that one.
+                round.due.extend(later.clone().find(|next| self.is_non_preemptive(next.who.txn())));
             }
             let next = later.next();
             round.due.extend(next.filter(|next| !stays || next.who == rank.who));

@@ -41,7 +41,7 @@
 //! that same senior in the coordinator's group. The coordinator is therefore told that a senior is
 //! waiting (`PeerBody::Wound`), and aborts the prepared transaction unless it has already decided.
 //! The lock table itself never wounds a prepared transaction (X2). An *idle* holder is wounded by
-//! any request that conflicts with it, which only removes waits (X25). `patience.rs` has the one exception.
+//! any request that conflicts with it, which only removes waits (X25). `preemption.rs` has the one exception.
 //!
 //! # Why a release costs little
 //! A release retries only the queues that overlap the freed span, starting with the most senior
@@ -89,7 +89,7 @@ mod grant_order;
 #[cfg(all(test, feature = "plants"))]
 mod model;
 mod numbered;
-mod patience;
+mod preemption;
 mod reaches;
 mod report;
 pub(super) mod spans;
@@ -231,10 +231,10 @@ struct Owner {
     immune: bool,
     /// Whether even a junior may wound the transaction (X25). An idle one has no tickets.
     is_idle: bool,
-    /// Whether it spares patient juniors (G23, G49).
+    /// Whether it spares non-preemptive juniors (G23, G49).
     is_sparing: bool,
     /// Whether such seniors spare it.
-    is_patient: bool,
+    is_non_preemptive: bool,
     /// Whether it has waited so long that they no longer spare it.
     is_stalled: bool,
     /// The locked spans. Each occurs once.
@@ -263,7 +263,7 @@ impl Owner {
             is_idle: false,
             is_passing: false,
             is_sparing: false,
-            is_patient: false,
+            is_non_preemptive: false,
             is_stalled: false,
             held,
             bytes: 0,
@@ -400,7 +400,7 @@ impl LockTable {
         !is_refused
     }
 
-    /// Ends the transaction's idleness. One patient request makes it patient.
+    /// Ends the transaction's idleness. One non-preemptive request makes it non-preemptive.
     fn claim(&mut self, request: Request<'_>, own: usize, now: Timestamp, changes: &mut Changes) {
         let Request { ticket, txn, age, manner, detail, mut spans, .. } = request;
         let last = self.waiting.last_key_value();
@@ -413,7 +413,7 @@ impl LockTable {
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         owner.is_idle = false;
         owner.is_sparing |= manner != Manner::Wounding;
-        owner.is_patient |= matches!(manner, Manner::Patient | Manner::NoWait);
+        owner.is_non_preemptive |= matches!(manner, Manner::NonPreemptive | Manner::NoWait);
         let rank = Rank { who: owner.who, ticket };
         spans.reverse();
         self.advance(

@@ -16,9 +16,9 @@ use std::hash::{Hash, Hasher};
 const NOW: Timestamp = Timestamp::MIN;
 /// They belong to one table, so their locks can escalate.
 const KEYS: [&str; 3] = ["row/a", "row/b", "row/c"];
-const MANNERS: [Manner; 3] = [Manner::Wounding, Manner::Patient, Manner::NoWait];
+const MANNERS: [Manner; 3] = [Manner::Wounding, Manner::NonPreemptive, Manner::NoWait];
 /// The manners at the PostgreSQL port, and that of the others.
-const OF_PORT: [Manner; 3] = [Manner::Wounding, Manner::Patient, Manner::Sparing];
+const OF_PORT: [Manner; 3] = [Manner::Wounding, Manner::NonPreemptive, Manner::Sparing];
 
 #[derive(Clone, Copy)]
 struct Bounds {
@@ -106,8 +106,9 @@ impl Hash for Locks {
             (txn, std::mem::discriminant(aim), lock(span, claim)).hash(hasher);
         }
         for (txn, owner) in &self.table.owners {
-            let Owner { immune, is_idle, is_patient, is_stalled, held, tickets, .. } = owner;
-            (txn, immune, is_idle, is_patient, is_stalled, held.len(), tickets.len()).hash(hasher);
+            let Owner { immune, is_idle, is_non_preemptive, is_stalled, held, tickets, .. } = owner;
+            (txn, immune, is_idle, is_non_preemptive, is_stalled, held.len(), tickets.len())
+                .hash(hasher);
             owner.passing.hash(hasher);
             for span in held {
                 self.table.own_claims(*txn, span).for_each(|claim| lock(span, &claim).hash(hasher));
@@ -245,9 +246,9 @@ impl Locks {
         }
         for waiter in table.report(usize::MAX).spans.into_iter().flat_map(|span| span.waiters) {
             let is_fine = |other: &TxnId| {
-                let Owner { who, immune, is_patient, is_stalled, .. } = &table.owners[other];
+                let Owner { who, immune, is_non_preemptive, is_stalled, .. } = &table.owners[other];
                 let own = &table.owners[&waiter.txn];
-                let is_spared = *is_patient && !is_stalled && own.is_sparing;
+                let is_spared = *is_non_preemptive && !is_stalled && own.is_sparing;
                 who.age < waiter.age
                     || is_spared
                     || own.passing.contains(other)
@@ -278,18 +279,22 @@ impl World for Locks {
                 let lock = |mode| Step::Lock(txn, mode, key, *manner);
                 steps.extend([Mode::Shared, Mode::Exclusive].map(lock));
             }
-            if self.is_numbered && may_ask && self.left.requests > 0 && *manner == Manner::Patient {
+            if self.is_numbered
+                && may_ask
+                && self.left.requests > 0
+                && *manner == Manner::NonPreemptive
+            {
                 let aims = [(Aim::Insert, Mode::Exclusive), (Aim::Table, Mode::Exclusive)];
                 steps.extend(aims.map(|(aim, mode)| Step::LockFor(txn, aim, mode)));
             }
             let Some(owner) = owner else { continue };
-            if self.left.releases > 0 && *manner == Manner::Patient {
+            if self.left.releases > 0 && *manner == Manner::NonPreemptive {
                 steps.extend(self.releases(txn));
             }
             steps.push(Step::Release(txn));
             // A client marks a long wait, and removes the mark at any later time.
             if owner.is_stalled
-                || owner.is_patient && !owner.tickets.is_empty() && !self.is_numbered
+                || owner.is_non_preemptive && !owner.tickets.is_empty() && !self.is_numbered
             {
                 steps.push(Step::Stall(txn, !owner.is_stalled));
             }
@@ -313,7 +318,7 @@ impl World for Locks {
             Step::LockFor(txn, aim, mode) => {
                 let all = Span::Range(KeyRange::prefix(b"row/"));
                 let span = if aim == Aim::Table { all } else { Span::Key(KEYS[0].into()) };
-                self.lock(txn, (span, mode.claim()), Manner::Patient, aim);
+                self.lock(txn, (span, mode.claim()), Manner::NonPreemptive, aim);
             }
             Step::Free(txn, first) => self.free(txn, first, Part::All),
             Step::Skip(txn, only) => self.free(txn, only, Part::Keys(vec![KEYS[0].into()])),
@@ -417,7 +422,7 @@ fn the_planted_faults_are_caught() {
         (plants::FREED_LOCK_RELIED_ON, FREEING, "G48"),
     ];
     for (fault, bounds, rule) in faults {
-        let failure = search(&[vec![Manner::Patient; 2]], bounds, Some(fault)).unwrap_err();
+        let failure = search(&[vec![Manner::NonPreemptive; 2]], bounds, Some(fault)).unwrap_err();
         println!("{fault:?}: {failure:?}");
         assert!(failure.rule == rule, "{fault:?}: {failure:?}");
     }

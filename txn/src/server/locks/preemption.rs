@@ -1,19 +1,19 @@
-//! Patient transactions, which wait for each other whatever their ages (G23).
+//! Non-preemptive transactions, which wait for each other whatever their ages (G23).
 //!
 //! Such waits can form a cycle. In each cycle, a senior waits for a junior that waits too. After a
 //! second, the junior's client marks it as *stalled* in all its groups. The senior then wounds it.
 //!
 //! ## Why that is safe, and why every wait ends
-//! Patience changes who waits, and never who may hold a lock. So conflicting locks stay apart (X1),
+//! This policy changes who waits, and never who may hold a lock. So conflicting locks stay apart (X1),
 //! whatever happens to a mark: one that is late or wrong causes only a delay or an abort.
 //!
 //! A cycle of waits cannot point from junior to senior all the way round. So in it, a senior S waits
 //! for a junior J, and J waits too. A request queues only behind seniors, so J holds a lock that S needs.
-//! 1. J is not immune. Then both are patient in this group, or S would have wounded J. A client that
-//!    has sent a patient or a `NoWait` request repeats the mark in all its groups while it waits. That
+//! 1. J is not immune. Then both are non-preemptive in this group, or S would have wounded J. A client that
+//!    has sent a non-preemptive or a `NoWait` request repeats the mark in all its groups while it waits. That
 //!    tries S's request again, which wounds J.
-//! 2. J is immune, and not patient or S is not. Its group sends `Wound` to the coordinator (X2).
-//! 3. J is immune, or its commit waits and so sends no mark. A patient transaction takes its locks
+//! 2. J is immune, and not non-preemptive or S is not. Its group sends `Wound` to the coordinator (X2).
+//! 3. J is immune, or its commit waits and so sends no mark. A non-preemptive transaction takes its locks
 //!    before its commit, so this is rare: a participant still widens the claim on stamped keys, and
 //!    `NoWait` alone takes nothing ahead. The coordinator's time-out ends such a wait (Z19).
 //!
@@ -24,7 +24,7 @@
 //!
 //! ## Sessions of the PostgreSQL port (G49)
 //! They send no marks: their [arbiter](crate::client::Arbiter) finds each cycle that they are in. As
-//! in PostgreSQL, patient requests do not queue behind each other for one key, so such a queue closes
+//! in PostgreSQL, non-preemptive requests do not queue behind each other for one key, so such a queue closes
 //! no cycle. One that waits for a range lets a waiter pass when its arbiter asks for that.
 
 use super::{Changes, LockTable, Owner, Rank, Seniority};
@@ -36,13 +36,13 @@ use proto::plant::has_fault;
 use truetime::Timestamp;
 
 impl LockTable {
-    pub(super) fn is_patient(&self, txn: TxnId) -> bool {
-        self.owners.get(&txn).is_some_and(|owner| owner.is_patient)
+    pub(super) fn is_non_preemptive(&self, txn: TxnId) -> bool {
+        self.owners.get(&txn).is_some_and(|owner| owner.is_non_preemptive)
     }
 
     /// Whether a senior waits for a holder, instead of wounding it.
     pub(super) fn spares(&self, senior: TxnId, holder: &Owner) -> bool {
-        holder.is_patient
+        holder.is_non_preemptive
             && (!holder.is_stalled || has_fault(plants::STALLED_SPARED))
             && self.owners.get(&senior).is_some_and(|owner| owner.is_sparing)
     }
@@ -71,7 +71,7 @@ impl LockTable {
         };
         let waits_for_keys = || self.awaited(senior).all(|(span, _)| matches!(span, Span::Key(_)));
         other.passing.contains(&txn)
-            || own.is_patient && other.is_patient && waits_for_keys()
+            || own.is_non_preemptive && other.is_non_preemptive && waits_for_keys()
             || own.is_sparing && self.waits_for(senior, txn)
     }
 
