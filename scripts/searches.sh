@@ -17,6 +17,8 @@ search() {
 }
 
 search 100 sim all
+# Only a run of this length checks that every feature has met every fault.
+search 3000 sim everything
 search 50 check queries
 search 20 check plans
 search 200 check schemas

@@ -191,4 +191,11 @@ mod tests {
         let met = pairs.counts().into_iter().filter(|(count, _)| *count > 0).map(|(_, pair)| pair);
         assert_eq!(Vec::from_iter(met), [("TRUNCATE", "backups"), ("TRUNCATE", "crashes")]);
     }
+
+    #[test]
+    fn the_full_gate_has_a_long_run() {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/searches.sh");
+        let script = std::fs::read_to_string(script).expect("the script is there");
+        assert!(script.contains(&format!("\nsearch {} sim everything\n", super::LONG_RUN)));
+    }
 }

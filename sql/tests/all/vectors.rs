@@ -35,11 +35,14 @@ async fn ids(session: &mut Session, sql: &str) -> BTreeSet<i64> {
     text.lines().map(|id| id.parse().unwrap_or_else(|_| panic!("{sql}: {text}"))).collect()
 }
 
-/// The entries that a search of one leaf reads.
-async fn entries(session: &mut Session, place: f64) -> usize {
+/// The entries that a search of so many leaves reads, or one with the default.
+async fn entries(session: &mut Session, place: f64, leaves: Option<u32>) -> usize {
+    let options =
+        leaves.map(|count| format!(", options => JSON '{{\"num_leaves_to_search\": {count}}}'"));
     let plan = format!(
         "EXPLAIN ANALYZE SELECT id FROM points ORDER BY APPROX_EUCLIDEAN_DISTANCE(place,
-         [{place}, {place}, 0.1 + {place}], options => JSON '{{\"num_leaves_to_search\": 1}}') LIMIT 1"
+         [{place}, {place}, 0.1 + {place}]{}) LIMIT 1",
+        options.unwrap_or_default()
     );
     let plan = result_text(session, &plan).await;
     let rest = plan.split_once("nearest leaves, rows=").unwrap_or_else(|| panic!("{plan}")).1;
@@ -67,9 +70,12 @@ async fn searches_stay_good_and_cheap_after_growth_and_after_all_rows_are_replac
             hits += (&exact & &ids(session, &search("APPROX_", place, "TRUE")).await).len();
         }
         assert!(hits >= 95, "{hits} of 100");
-        let read = entries(session, salt as f64).await;
+        let read = entries(session, salt as f64, Some(1)).await;
         // Notes are drawn, so a leaf can exceed its limit of 256 for a while.
         assert!((1..ROWS / 4).contains(&read), "{read} entries");
+        assert_eq!(entries(session, salt as f64, Some(1_000)).await, ROWS, "all leaves");
+        let by_default = entries(session, salt as f64, None).await;
+        assert!(by_default < ROWS * 4 / 5, "a default search reads {by_default} entries");
         assert_whole(&database).await;
     }
 }
