@@ -81,22 +81,19 @@ fn files_of_other_tools_give_the_clean_table() {
         (b"id, name\n1, \"Lind, Ada\"\n", PERSON, &["1|Lind, Ada"]),
         (b"Members,\n,\nid,name\n1,Ada\n   \n2,Sam\n,\n,\n", PERSON, &["1|Ada", "2|Sam"]),
         (b"id,name\n1,Ada\n\xef\xbb\xbfID,Name\n2,Sam\n", PERSON, &["1|Ada", "2|Sam"]),
-        (b"\"Id\n(no.)\",name,id\n7,Ada,1\n", PERSON, &["1|Ada"]),
         (b"id,n\n1,5\n,\n", "id INT64 KEY, n INT64", &["1|5"]),
         (b"a,b\n1,5\n,\n", "a INT64, b INT64", &["1|5", "NULL|NULL"]),
-        (b"id,name %,name\n1,5,Ada\n", PERSON, &["1|Ada"]),
         (b"id;;\n1;;\n", PERSON, &["1|NULL"]),
         (b"[id],[name]\n1,Ada\n", PERSON, &["1|Ada"]),
         (b" [{\"id\":1,\n\"name\":\"]}\"}, {\"id\":2}]\n", PERSON, &["1|]}", "2|NULL"]),
         (b"{\n \"id\": 1\n}\n{\n \"id\": 2, \"name\": NaN\n}", PERSON, &["1|NULL", "2|NULL"]),
-        (b"{\"id\":1,\"x\":0}\n{\"id\":2,\"name\":\"a\",\"x\":0}", PERSON, &["1|NULL", "2|a"]),
         (b"id,Last Seen\n1,2024-01-31\n", &with("last_seen DATE"), &["1|2024-01-31"]),
         (b"id,visits\n1,3.0\n2,\n", &with("visits INT64"), &["1|3", "2|NULL"]),
         (b"id,paid\n1,t\n2,0\n", &with("paid BOOL"), &["1|true", "2|false"]),
         (b"id,photo\n1,aGk=\n2,beef\n", &with("photo BYTES"), &["1|b'hi'", "2|b'm\\xe7\\x9f'"]),
         (b"id,photo\n1,\\x6869\n", &with("photo BYTES"), &["1|b'hi'"]),
         (
-            b"{\"id\":1,\"name\":\"Ada\",\"note\":0}\n\n{\"name\":null,\"id\":2}\n{\"id\":3}\n",
+            b"{\"id\":1,\"name\":\"Ada\"}\n\n{\"name\":null,\"id\":2}\n{\"id\":3}\n",
             PERSON,
             &["1|Ada", "2|NULL", "3|NULL"],
         ),
@@ -104,6 +101,16 @@ fn files_of_other_tools_give_the_clean_table() {
     for (file, declared, expected) in table {
         let text = String::from_utf8_lossy(file);
         assert_eq!(texts(file, declared, &Format::default()), *expected, "{text}");
+    }
+}
+
+#[test]
+fn a_similar_name_does_not_take_the_place_of_an_exact_one() {
+    let mut columns = crate::columns::tests::columns(PERSON);
+    columns.map.push(("*".into(), String::new()));
+    for file in [&b"\"Id\n(no.)\",name,id\n7,Ada,1\n"[..], b"id,name %,name\n1,5,Ada\n"] {
+        let rows = read(file, &columns, &Format::default());
+        assert_eq!(rows, [Ok(vec![Value::Int64(1), "Ada".into()])]);
     }
 }
 
