@@ -1,7 +1,8 @@
 //! Runs DDL as an online change, which takes effect in phases while other transactions go on.
 //!
-//! At the PostgreSQL port, the change also needs table locks (G46). A second transaction holds them until the change takes effect. Earlier writers have then finished,
-//! and later ones run again under the new catalog. The change's job takes no table lock.
+//! At the PostgreSQL port, the change also needs table locks (G46). A second transaction holds them
+//! until the change takes effect. Earlier writers have then finished, and later ones run again under
+//! the new catalog. The change's job takes no table lock.
 
 use super::timeout::{repeated_victim, within};
 use super::{KeepAlive, Session};

@@ -5,7 +5,8 @@
 //!         ▲                                        │ busy
 //!         └────── wait for the schema lock ◄── free the tables
 //! ```
-//! So a statement that waits for the schema lock holds up no writer, whom the schema lock's holder may wait for.
+//! The holder of the schema lock may be waiting for a writer. A statement that waits for that lock
+//! must therefore hold up no writer.
 
 use super::Transaction;
 use crate::execute::ddl_plan::{DdlPlan, Needs, Planner};
@@ -22,8 +23,8 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 use txn::client::{Begin, Mark, ReadWrite};
 
-/// A statement frees its table locks while it waits for the schema lock, so another may take the schema lock first.
-/// After so many misses, it keeps them and queues.
+/// A statement frees its table locks while it waits for the schema lock, so another may get that lock
+/// first. After so many misses, it keeps its table locks and queues.
 const MISSES_MAX: u32 = 3;
 
 /// The table locks of one statement, by the path of each table.
