@@ -97,9 +97,9 @@ impl Settings {
         self.output.as_ref().map_or_else(|| io::stdout().is_terminal(), |file| file.is_terminal())
     }
 
-    /// Refuses formulas, if the format is one that a spreadsheet opens.
-    pub fn refuse_formulas(&mut self) {
-        self.style.refuses_formulas =
+    /// Notes that only the file's name has chosen the format, if a spreadsheet opens such files.
+    pub fn imply_format(&mut self) {
+        self.style.is_implied =
             matches!(self.format(), RowFormat::Csv | RowFormat::Tsv | RowFormat::Xlsx);
     }
 

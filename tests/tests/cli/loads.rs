@@ -98,7 +98,7 @@ fn a_single_column_returns_with_its_nulls_and_commas() {
         "CREATE TABLE t AS SELECT v FROM UNNEST([NULL, 'a,b', 'null', NULL]) AS v;
         CREATE TABLE u AS SELECT v FROM t WHERE FALSE",
     );
-    for target in ["'t.xlsx' (FORMAT xlsx)", "'t.tsv'"] {
+    for target in ["'t.xlsx' (FORMAT xlsx)", "'t.tsv' (FORMAT csv)"] {
         let file = target.split(' ').next().expect("a name");
         let trip = format!("DELETE FROM u WHERE TRUE; COPY t TO {target}; COPY u FROM {file};");
         script(&universe, &trip).ok();
@@ -180,8 +180,37 @@ fn a_row_that_looks_like_a_header_returns_or_is_refused() {
     assert_eq!(universe.query("SELECT * FROM u"), universe.query("SELECT * FROM t"));
     trip("t.txt", "").fails(&["line 1 can be a row", "FORMAT text"]);
     trip("t.xlsx", "").fails(&["this row from its header"]);
-    assert!(import(&universe, "k,v\na,b\n\"k\",\"v\"\n", &[]).ok().contains("imported 1 row "));
-    import(&universe, "k,v\na,b\nK,V\n", &[]).fails(&["line 3 can be a row"]);
+    assert!(import(&universe, "k,v\na,b\nk,v\n", &[]).ok().contains("imported 1 row "));
+    for doubtful in ["k,v\na,b\nK,V\n", "k,v\na,b\n\"k\",\"v\"\n"] {
+        import(&universe, doubtful, &[]).fails(&["line 3 can be a row"]);
+    }
+}
+
+#[test]
+fn an_export_returns_without_a_table_or_is_refused() {
+    let universe = Universe::new(1);
+    let queries = [
+        "SELECT v AS `x,y` FROM UNNEST(['a,b', 'c,d']) AS v",
+        "SELECT v FROM UNNEST(['a;b', 'c;d', 'e;f']) AS v",
+        "SELECT v FROM UNNEST(['a|b', ' ', 'e|f', 'g|h']) AS v",
+        "SELECT 'a;b' AS `x;1`, 'c;d' AS `y;2`",
+        "SELECT v, v AS w FROM UNNEST(['a', ' ', 'b']) AS v",
+    ];
+    for file in ["t.csv", "t.tsv"] {
+        let exports = |query: &str| {
+            [format!("\\copy ({query}) to {file}"), format!("COPY ({query}) TO '{file}';")]
+        };
+        for query in queries {
+            for export in exports(query) {
+                script(&universe, &export).ok();
+                let read = format!("SELECT * FROM '{}'", universe.beside(file).display());
+                assert_eq!(universe.query(&read), universe.query(query), "{export}");
+            }
+        }
+        for export in exports("SELECT v, v AS w FROM UNNEST([1, NULL]) AS v") {
+            script(&universe, &export).fails(&["row 2", "a row of NULLs", ".parquet"]);
+        }
+    }
 }
 
 #[test]

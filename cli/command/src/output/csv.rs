@@ -1,7 +1,7 @@
 //! Prints results as CSV or TSV.
 
 use super::Heading;
-use sql::Value;
+use sql::{CopyFile, Value};
 use std::io::{self, Write};
 
 /// The characters with which a formula can begin. Some spreadsheets accept the full-width forms.
@@ -18,10 +18,21 @@ pub enum Reader {
     Tabs,
 }
 
+/// Which cells of a line get quotes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Quotes {
+    /// Those that CSV requires, and empty strings.
+    Needed,
+    /// Also the first other cell, which tells a row from a repeated header.
+    OneMore,
+    /// Also those from which an import would detect a wrong layout.
+    Misleading,
+}
+
 /// Prints the column names.
 pub fn write_header(out: &mut dyn Write, headings: &[Heading], reader: Reader) -> io::Result<()> {
     let cells = headings.iter().map(|heading| Some(as_text(heading.name.clone(), reader)));
-    write_line(out, cells, reader, false)
+    write_line(out, cells, reader, Quotes::Misleading)
 }
 
 /// Whether each cell of a row has the name of a column, so that an import would doubt the row.
@@ -45,7 +56,18 @@ pub fn write_row(
         number if is_finite_number(number) => Some(number.to_string()),
         other => Some(as_text(other.to_string(), reader)),
     };
-    write_line(out, row.iter().map(cell), reader, looks_like_header(row, headings))
+    let is_blank = |value: &Value| match value {
+        Value::String(text) => text.trim().is_empty(),
+        other => other.is_null(),
+    };
+    let quotes = if looks_like_header(row, headings) {
+        Quotes::OneMore
+    } else if row.len() == 1 || row.iter().all(is_blank) {
+        Quotes::Misleading
+    } else {
+        Quotes::Needed
+    };
+    write_line(out, row.iter().map(cell), reader, quotes)
 }
 
 fn is_finite_number(value: &Value) -> bool {
@@ -70,6 +92,20 @@ fn begins_formula(text: &str) -> Option<&str> {
     text.trim_start_matches(is_invisible).strip_prefix(FORMULA_STARTS)
 }
 
+/// Checks a row of a file in which NULL is an empty cell.
+///
+/// # Errors
+/// All its values are NULL. An import skips the empty rows that spreadsheets leave in a file.
+pub fn check_not_empty(row: &[Value], number: u64) -> io::Result<()> {
+    if !row.iter().all(Value::is_null) {
+        return Ok(());
+    }
+    Err(io::Error::other(format!(
+        "row {number}: this file cannot tell a row of NULLs from an empty row\nHint: .parquet and \
+         .json keep it; \\copy … to FILE csv header writes it as an empty row"
+    )))
+}
+
 /// Checks a cell of a file that a spreadsheet may open. `row` is 0 for the header.
 ///
 /// # Errors
@@ -92,14 +128,14 @@ pub fn check_no_formula(value: &Value, column: &str, row: u64) -> io::Result<()>
     )))
 }
 
-/// Prints cells. `None` stands for NULL and becomes an empty cell. An empty string is written with
-/// quotes. With `adds_quotes`, so is the first cell that needs none.
+/// Prints cells. `None` stands for NULL and becomes an empty cell.
 fn write_line(
     out: &mut dyn Write,
     cells: impl Iterator<Item = Option<String>>,
     reader: Reader,
-    mut adds_quotes: bool,
+    quotes: Quotes,
 ) -> io::Result<()> {
+    let mut adds_quotes = quotes == Quotes::OneMore;
     let separator = if reader == Reader::Tabs { '\t' } else { ',' };
     for (column, cell) in cells.enumerate() {
         if column > 0 {
@@ -108,7 +144,10 @@ fn write_line(
         let Some(cell) = cell else { continue };
         // Some spreadsheets also begin a new cell after a semicolon or a tab.
         let splits = reader == Reader::Spreadsheet && cell.contains([';', '\t']);
-        let needs_quotes = splits || cell.is_empty() || cell.contains([separator, '"', '\n', '\r']);
+        let needs_quotes = splits
+            || cell.is_empty()
+            || cell.contains([separator, '"', '\n', '\r'])
+            || quotes == Quotes::Misleading && CopyFile::is_misread_bare(&cell);
         if needs_quotes || std::mem::take(&mut adds_quotes) {
             write!(out, "\"{}\"", cell.replace('"', "\"\""))?;
         } else {

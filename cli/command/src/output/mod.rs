@@ -40,7 +40,7 @@ pub use workbook::{EMPTY_TEXT_FORMULA, NULL_ROW_FORMULA};
 use self::parquet::Parquet;
 use crate::exit::Exit;
 use csv::Reader;
-pub use csv::check_no_formula;
+pub use csv::{check_no_formula, check_not_empty};
 use escape::escape_message;
 pub use escape::{Inert, escape, escape_json, stdout};
 use inserts::Inserts;
@@ -129,7 +129,7 @@ impl<'w> Printer<'w> {
         let needs_names = matches!(style.format, RowFormat::Json | RowFormat::Parquet);
         let headings = if needs_names { json::distinct(headings) } else { headings };
         let (mut parquet, mut workbook) = (None, None);
-        if style.refuses_formulas && style.format != RowFormat::Xlsx {
+        if style.is_implied && style.format != RowFormat::Xlsx {
             headings
                 .iter()
                 .try_for_each(|of| check_no_formula(&of.name[..].into(), &of.name, 0))?;
@@ -174,10 +174,11 @@ impl<'w> Printer<'w> {
         if self.style.format == RowFormat::Xlsx {
             workbook::check_is_no_header(&row, &self.headings, self.rows)?;
         }
-        if self.style.refuses_formulas {
+        if self.style.is_implied {
             if self.style.format == RowFormat::Xlsx {
                 workbook::check_no_formula(&row, self.rows)?;
             } else {
+                check_not_empty(&row, self.rows)?;
                 let mut cells = row.iter().zip(&self.headings);
                 cells.try_for_each(|(value, of)| check_no_formula(value, &of.name, self.rows))?;
             }

@@ -88,8 +88,9 @@ pub struct Style {
     pub dialect: Option<Dialect>,
     /// Whether they also set columns that are `GENERATED ALWAYS AS IDENTITY`.
     pub keeps_identities: bool,
-    /// Whether a value that would become a formula in a spreadsheet is an error.
-    pub refuses_formulas: bool,
+    /// Whether only the file's name has chosen the format. Then a formula is an error, and so is a
+    /// row that an import would skip.
+    pub is_implied: bool,
 }
 
 impl<F: Into<RowFormat>> From<F> for Style {
@@ -103,7 +104,7 @@ impl<F: Into<RowFormat>> From<F> for Style {
             table: "result".into(),
             dialect: None,
             keeps_identities: false,
-            refuses_formulas: false,
+            is_implied: false,
         }
     }
 }

@@ -289,8 +289,8 @@ impl DelimitedRows {
         if !record.cells.iter().all(is_name) || record.cells.filled() != header.cells.filled() {
             return Ok(false);
         }
-        // An export marks such a row by quotes around one more cell. Another file that was appended
-        // has the same quotes as the header, or has them everywhere or nowhere.
+        // An export marks such a row by quotes around one more cell. Quotes around all cells can
+        // come from `FORCE_QUOTE *`, or from another file that was appended.
         let quotes =
             |of: &Record| Vec::from_iter(of.cells.iter().map(|cell| cell.kind == Kind::Quoted));
         let both = [quotes(record), quotes(header)];
@@ -306,10 +306,11 @@ impl DelimitedRows {
             return Ok(false);
         }
         if record.cells.iter().zip(header.cells.iter()).all(is_same) {
-            if !is_exact && self.may_be_row(record) {
+            if (!is_exact || both[0] != both[1]) && self.may_be_row(record) {
                 return Err(ReadError::File(format!(
-                    "line {0} can be a row, or the header in another case\n\
-                     Hint: put quotes around the first cell of a row; --omit-lines {0} leaves it out",
+                    "line {0} can be a row, or the header in another spelling\n\
+                     Hint: put quotes around only the first cell of a row; --omit-lines {0} leaves \
+                     it out",
                     record.line
                 )));
             }

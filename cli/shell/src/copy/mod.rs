@@ -117,7 +117,7 @@ async fn export(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellErr
         Layout::Own { format, is_named } => {
             let mut settings = shell.settings.for_export(format, table);
             if !is_named {
-                settings.refuse_formulas();
+                settings.imply_format();
             }
             settings
         }

@@ -32,8 +32,8 @@ pub fn layout(form: Form, path: &str, written: &str) -> Result<Layout, ShellErro
         return Err(ShellError::command(format!("only a load takes options such as {written}")));
     }
     let named = format_of(path);
-    let delimited = |options: &str, has_own_texts, refuses_formulas| {
-        Ok(Layout::Delimited(Delimited { file: parsed(options)?, has_own_texts, refuses_formulas }))
+    let delimited = |options: &str, has_own_texts, is_implied| {
+        Ok(Layout::Delimited(Delimited { file: parsed(options)?, has_own_texts, is_implied }))
     };
     let mut list = match (form, named, listed(written)) {
         (Form::Command, Some(format), _) if written.is_empty() => {

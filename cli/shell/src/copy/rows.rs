@@ -1,7 +1,7 @@
 //! Writes and reads the rows of a file in a format of PostgreSQL's `COPY`.
 
 use crate::ShellError;
-use command::output::check_no_formula;
+use command::output::{check_no_formula, check_not_empty};
 use sql::CopyFile;
 use sql::{Code, Error, Field, ResultSet, Session, Value};
 use std::fs::File;
@@ -16,8 +16,9 @@ pub struct Delimited {
     pub file: CopyFile,
     /// Whether values are written as the shell shows them, and not as PostgreSQL does.
     pub has_own_texts: bool,
-    /// Whether a text that a spreadsheet would run is an error.
-    pub refuses_formulas: bool,
+    /// Whether only the file's name has chosen the format. Then a formula is an error, and so is a
+    /// row that an import would skip.
+    pub is_implied: bool,
 }
 
 /// Writes the rows of a result, and returns their number.
@@ -25,7 +26,7 @@ pub async fn write_rows(
     result: &mut ResultSet,
     sql: &str,
     out: &mut (impl Write + Send),
-    Delimited { file, has_own_texts, refuses_formulas }: &Delimited,
+    Delimited { file, has_own_texts, is_implied }: &Delimited,
 ) -> Result<u64, ShellError> {
     let failed = |error| ShellError::statement(&error, sql);
     let field = |(at, column): (usize, &sql::ResultColumn)| Field {
@@ -40,7 +41,7 @@ pub async fn write_rows(
     };
     let (mut bytes, mut count) = (Vec::new(), 0);
     let check = |row: &[Value], number: u64| {
-        let mut cells = row.iter().zip(&columns).filter(|_| *refuses_formulas);
+        let mut cells = row.iter().zip(&columns).filter(|_| *is_implied);
         cells.try_for_each(|(value, column)| check_no_formula(value, &column.name, number))
     };
     file.write_header(&mut bytes, &columns);
@@ -52,6 +53,9 @@ pub async fn write_rows(
             let texts = row.iter().zip(&columns).map(text).collect::<Result<_, Error>>();
             count += 1;
             check(&row, count)?;
+            if *is_implied && file.has_empty_nulls() {
+                check_not_empty(&row, count)?;
+            }
             file.write_row(&mut bytes, &columns, texts.map_err(failed)?);
         }
         out.write_all(&std::mem::take(&mut bytes))?;

@@ -38,10 +38,23 @@ impl CopyFile {
         self.0.format == CopyFormat::Text
     }
 
+    /// Whether NULL is written as an empty cell.
+    pub fn has_empty_nulls(&self) -> bool {
+        self.0.null.is_empty()
+    }
+
+    /// Whether a cell needs quotes in a header, in a single column, or in a blank row. An import
+    /// detects the layout, so it could divide such a cell, or skip its row as empty.
+    pub fn is_misread_bare(text: &str) -> bool {
+        text.trim().is_empty() || text.contains([',', ';', '|', '\t'])
+    }
+
     /// Appends the header, if the file has one.
     pub fn write_header(&self, to: &mut Vec<u8>, columns: &[Field]) {
         if self.0.has_header {
-            encode::line(to, columns.iter().map(|of| (Some(of.name.clone()), false)), &self.0);
+            let names = columns.iter().map(|column| &column.name);
+            let cells = names.map(|name| (Some(name.clone()), Self::is_misread_bare(name)));
+            encode::line(to, cells, &self.0);
         }
     }
 
@@ -53,10 +66,15 @@ impl CopyFile {
             columns.iter().any(|column| column.name.eq_ignore_ascii_case(text))
         };
         let is_like_header = self.0.has_header && texts.len() > 1 && texts.iter().all(is_name);
-        let forced = columns.iter().enumerate().map(|(index, column)| {
-            is_like_header && index == 0 || is_named(&self.0.force_quote, &column.name)
+        let is_blank = texts.iter().flatten().all(|text| text.trim().is_empty());
+        let may_mislead = self.0.has_header && (is_blank || texts.len() == 1);
+        let cells = texts.into_iter().zip(columns).enumerate().map(|(index, (text, column))| {
+            let is_forced = is_named(&self.0.force_quote, &column.name)
+                || is_like_header && index == 0
+                || may_mislead && text.as_ref().is_some_and(|text| Self::is_misread_bare(text));
+            (text, is_forced)
         });
-        encode::line(to, texts.into_iter().zip(forced), &self.0);
+        encode::line(to, cells, &self.0);
     }
 
     /// A value as PostgreSQL writes it, with times in UTC.
