@@ -123,7 +123,7 @@ pub use language::googlesql::parse::placement::retention_text;
 pub use language::googlesql::parse::{
     Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split_in,
 };
-pub use language::print::{literal, read_name};
+pub use language::print::{literal, read_name, read_table_name};
 pub use language::syntax::split::{parts_in, split};
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, RETENTION_DEFAULT, SavedDatabase, StoredSettings};

@@ -15,11 +15,11 @@ use txn::sizes::Sizes;
 pub const LONG_RUN: u64 = 3_000;
 
 #[rustfmt::skip]
-const FEATURES: [&str; 34] = [
+const FEATURES: [&str; 35] = [
     "sessions", "the library", "the API", "the port", "imports", "single changes", "SERIALIZABLE",
     "REPEATABLE READ", "READ COMMITTED", "strong snapshots", "past snapshots", "directed reads",
     "low priority", "schema changes", "DDL in transactions", "advisory locks", "LOCK TABLE", "TRUNCATE",
-    "loads", "sequences", "partitioned DML", "neighbours", "backups", "dumps", "change streams", "moves",
+    "temporary tables", "loads", "sequences", "partitioned DML", "neighbours", "backups", "dumps", "change streams", "moves",
     "placement", "cluster time", "few keys in a portion", "few bytes in a portion", "few portions",
     "early escalation", "early spills", "lifted limits",
 ];

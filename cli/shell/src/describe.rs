@@ -89,7 +89,7 @@ pub async fn table(
     let reads = database.read_only(TimestampBound::Strong).await?;
     let catalog = reads.current_catalog().await?;
     let statements = reads.statements(&catalog).await?;
-    let table = catalog.table(&sql::read_name(catalog.dialect, name))?;
+    let table = catalog.table(&sql::read_table_name(&catalog, name))?;
     let definition = table.definition();
     let text = |formula| definition.written(formula);
     let mut lines = Vec::new();
@@ -139,7 +139,7 @@ pub async fn schema(database: &Arc<Database>, pattern: &str) -> Result<Vec<Strin
     let mut tables = dump.tables();
     tables.retain(|table| matches(pattern, table.name()));
     if tables.is_empty() {
-        tables.push(dump.catalog.table(&sql::read_name(dump.catalog.dialect, pattern))?.clone());
+        tables.push(dump.catalog.table(&sql::read_table_name(&dump.catalog, pattern))?.clone());
     }
     Ok(dump.of_tables(&tables).concat())
 }

@@ -25,6 +25,7 @@
 
 pub mod bind;
 pub mod googlesql;
+pub mod names;
 pub mod plants;
 pub mod postgres;
 pub mod print;

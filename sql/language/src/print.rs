@@ -81,3 +81,11 @@ pub fn read_name(dialect: Dialect, written: &str) -> String {
         },
     }
 }
+
+/// Like [`read_name`], for a table. Without a schema, the name can mean a temporary one.
+pub fn read_table_name(catalog: &tables::catalog::Catalog, written: &str) -> String {
+    let name = read_name(catalog.dialect, written);
+    let has_schema = catalog.dialect == Dialect::Postgres
+        && scalar::postgres::session::name_parts(written).len() > 1;
+    if has_schema { name } else { crate::names::meant(catalog, &name).into_owned() }
+}

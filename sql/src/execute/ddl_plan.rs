@@ -9,12 +9,12 @@ use language::postgres::parse::Ddl;
 use parking_lot::Mutex;
 use proto::locking::TableMode;
 use std::sync::Arc;
-use tables::catalog::{Catalog, TEMPORARY_IDS};
+use tables::catalog::Catalog;
 use tables::change::{Change, CreateIndex, Plan};
 use tables::formula::Formulas;
 use tables::lease::Schema;
 use tables::migration::Survey;
-use tables::{Error, ErrorKind, Result};
+use tables::{Error, Result};
 
 /// What a statement of DDL consists of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,8 +25,9 @@ pub(crate) enum Form {
     AtomicChanges,
     /// `CREATE TABLE … AS`.
     Copy,
-    /// Several steps, each of which is planned after the one before: a list of clauses, a temporary
-    /// or replaced table, a materialized view, or `TRUNCATE … RESTART IDENTITY`.
+    /// Several steps, each of which is planned after the one before: a list of clauses, a replaced
+    /// table, a materialized view, or `TRUNCATE … RESTART IDENTITY`. Only a transaction sees temporary
+    /// tables (G51), so a statement about them has this form too.
     Steps,
 }
 
@@ -70,6 +71,12 @@ impl DdlPlan {
             Some(statement) => plan.add_postgres(statement, parsed, catalog, formulas),
             None => plan.add_googlesql(parsed, catalog, formulas),
         }
+        if parsed.creates_temporary() || plan.survey.has_only_temporary() {
+            plan.needs = Needs::Temporary;
+        }
+        if plan.needs == Needs::Temporary || plan.survey.has_temporary {
+            plan.form = Form::Steps;
+        }
         if let Some(last) = plan.changes().last().filter(|_| plan.form == Form::Changes) {
             plan.unsupported = check_supported(last, catalog, formulas).err();
         }
@@ -82,18 +89,12 @@ impl DdlPlan {
             Ast::Schema(SchemaCommand::Creation(_)) | Ast::Postgres(_) => Form::Steps,
             _ => Form::Changes,
         };
+        if let Ast::Schema(SchemaCommand::CreateTableAs(copy)) = parsed.statement() {
+            self.survey.note_change(catalog.is_temporary_name(&copy.table.name));
+        }
         let changes = parsed.schema_changes(catalog);
         let step = changes.map(|changes| ddl::Plan { changes, ..ddl::Plan::default() });
         self.add_step(step, catalog, formulas);
-        // While a table is hidden, taking the schema lock would fail first, with another reason.
-        let is_idle = catalog.any_hidden().is_some()
-            && parsed
-                .schema_change()
-                .is_some_and(|change| !matches!(change, Change::CreateTable(_)))
-            && !(self.is_valid() && self.survey.has_effect);
-        if parsed.creates_temporary() || self.survey.has_only_temporary() || is_idle {
-            self.needs = Needs::Temporary;
-        }
     }
 
     fn add_postgres(
@@ -104,12 +105,13 @@ impl DdlPlan {
         formulas: &dyn Formulas,
     ) {
         let steps = match statement {
-            Ddl::Temporary(creation, _) if matches!(**creation, Ddl::CreateTable(_)) => {
-                creation.steps()
+            Ddl::Temporary(..) | Ddl::Refresh { .. } => return,
+            Ddl::CreateTableAs { name, materialized: None, .. } => {
+                let name = ddl::new_name(catalog, &name.text, parsed.search_path());
+                self.survey.note_change(name.is_ok_and(|name| catalog.is_temporary_name(&name)));
+                return self.form = Form::Copy;
             }
-            Ddl::Temporary(..) => return self.needs = Needs::Temporary,
-            Ddl::CreateTableAs { materialized: None, .. } => return self.form = Form::Copy,
-            Ddl::CreateTableAs { .. } | Ddl::Refresh { .. } => return,
+            Ddl::CreateTableAs { .. } => return,
             other => other.steps(),
         };
         for step in &steps {
@@ -120,17 +122,14 @@ impl DdlPlan {
             && let Ok(name) = parsed.table_name(catalog, name)
             && let Some(table) = catalog.find(&name)
         {
-            self.survey.tables.insert(table.id());
+            self.survey.note_change(table.is_temporary());
             self.survey.lock(table, TableMode::AccessExclusive);
         }
-        let is_temporary = parsed.creates_temporary();
-        if steps.len() <= 1 && !is_temporary {
+        if steps.len() <= 1 {
             let is_atomic = is_atomic(statement, self.changes());
             self.form = if is_atomic { Form::AtomicChanges } else { Form::Changes };
         }
-        if is_temporary && self.survey.locks.is_empty() || self.survey.has_only_temporary() {
-            self.needs = Needs::Temporary;
-        } else if self.is_valid() && !self.survey.has_effect {
+        if self.is_valid() && !self.survey.has_effect {
             self.needs = Needs::Nothing;
         }
     }
@@ -156,7 +155,7 @@ impl DdlPlan {
         }
     }
 
-    fn is_valid(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         self.refusal.is_none() && self.planned.as_ref().is_ok_and(|all| all.objection.is_none())
     }
 
@@ -168,19 +167,6 @@ impl DdlPlan {
     /// Refuses a new view or function that Meridian cannot run. Only a batch accepts one.
     pub fn check_supported(&self) -> Result<()> {
         self.unsupported.clone().map_or(Ok(()), Err)
-    }
-
-    /// Whether the statement changes a temporary table, and perhaps others.
-    pub fn changes_temporary_table(&self) -> bool {
-        self.needs == Needs::Temporary
-            || self.survey.tables.iter().any(|id| TEMPORARY_IDS.contains(id))
-    }
-
-    /// The name of a table that the statement needs, and the catalog lacks.
-    pub fn missing_table(&self) -> Option<&str> {
-        let errors =
-            [self.planned.as_ref().err(), self.refusal.as_ref(), self.unsupported.as_ref()];
-        errors.into_iter().flatten().find(|error| error.kind() == ErrorKind::UnknownTable)?.table()
     }
 }
 

@@ -82,6 +82,7 @@ impl<'s> Statement<'s> {
         }
         let found = catalog.table(&full);
         let found = found.and_then(|table| catalog.check(table, access).map(|()| table));
+        let found = found.and_then(|table| catalog.check_enums(table).map(|()| table));
         found.map_err(|error| error.at(name.position))
     }
 }

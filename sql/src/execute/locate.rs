@@ -68,14 +68,14 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
     match statement {
         Ast::Dml(Dml::Insert(insert), _) => {
             let InsertSource::Values(rows) = &insert.source else { return None };
-            let table = catalog.find(&insert.table.text)?;
+            let table = catalog.find(&language::names::meant(catalog, &insert.table.text))?;
             let columns = insert_columns(insert.columns.as_deref(), table).ok()?;
             let whole = rows.iter().filter(|row| row.len() == columns.len());
             let mut values = whole.flat_map(|row| row.iter().zip(&columns));
             values.find_map(|(value, index)| invalid_literal(table, *index, value))
         }
         Ast::Dml(Dml::Update(update), _) => {
-            let table = catalog.find(&update.table.text)?;
+            let table = catalog.find(&language::names::meant(catalog, &update.table.text))?;
             update.set.iter().find_map(|(name, value)| {
                 invalid_literal(table, table.column(&name.text).ok()?, value)
             })

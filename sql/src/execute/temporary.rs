@@ -4,13 +4,12 @@
 use super::database::Database;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use tables::catalog::{Catalog, TemporaryTables};
-use tables::{Prefix, Result};
+use tables::Result;
+use tables::catalog::{Catalog, OnCommit, TemporaryTables};
 use txn::client::PrivateRows;
 
 /// The committed definitions and rows.
 pub(crate) struct Temporary {
-    prefix: Prefix,
     tables: Mutex<Arc<TemporaryTables>>,
     pub rows: Arc<PrivateRows>,
 }
@@ -22,10 +21,10 @@ impl Temporary {
 
     /// Keeps these tables after a commit, and frees the rows of all others.
     pub fn keep(&self, tables: TemporaryTables) {
-        let ids = tables.key_ids();
-        let start = self.prefix.as_bytes().len();
-        let id_of = |key: &[u8]| key.get(start..)?.first_chunk().copied().map(u32::from_be_bytes);
-        self.rows.retain(|key| id_of(key).is_some_and(|id| ids.contains(&id)));
+        self.rows.retain(
+            tables.keys_with(OnCommit::PreserveRows),
+            tables.keys_with(OnCommit::DeleteRows),
+        );
         *self.tables.lock() = Arc::new(tables);
     }
 }
@@ -41,9 +40,8 @@ impl Database {
                 proto::Error::InvalidArgument(message.into())
             })
         };
-        let prefix = self.prefix();
-        let rows = PrivateRows::new(TemporaryTables::keys(prefix), Box::new(reserve));
-        self.with_temporary(Some(Arc::new(Temporary { prefix, tables: Mutex::default(), rows })))
+        let rows = PrivateRows::new(TemporaryTables::keys(self.prefix()), Box::new(reserve));
+        self.with_temporary(Some(Arc::new(Temporary { tables: Mutex::default(), rows })))
     }
 
     pub(super) fn with_temporary(&self, temporary: Option<Arc<Temporary>>) -> Arc<Database> {

@@ -28,6 +28,7 @@ use crate::sessions::{Doing, Presence};
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::{BoxFuture, Either, select};
+use language::names::meant;
 use parking_lot::Mutex;
 use proto::request::LockMode;
 use std::sync::atomic::AtomicBool;
@@ -529,6 +530,13 @@ pub(crate) enum Writes<'a> {
 impl Writes<'_> {
     async fn apply(self, mut writer: Writer<'_>, catalog: &Catalog) -> Result<()> {
         match self {
+            Writes::Mutations(mutations) if catalog.has_temporary() => {
+                let resolved = Vec::from_iter(mutations.iter().map(|mutation| Mutation {
+                    table: meant(catalog, &mutation.table).into(),
+                    ..mutation.clone()
+                }));
+                Box::pin(writer.apply(&resolved)).await?
+            }
             Writes::Mutations(mutations) => writer.apply(mutations).await?,
             Writes::Encoded(encoder, rows) => {
                 Box::pin(writer.insert_encoded(encoder, rows)).await?
@@ -737,7 +745,7 @@ pub(crate) async fn read(
     table: &str,
     key: &[Value],
 ) -> Result<Option<Row>> {
-    let table: &Table = catalog.table(table)?;
+    let table: &Table = catalog.table(&meant(catalog, table))?;
     check_whole_rows(catalog, table)?;
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
@@ -753,7 +761,7 @@ async fn read_many(
     table: &str,
     keys: &[&[Value]],
 ) -> Result<Vec<Option<Row>>> {
-    let table: &Table = catalog.table(table)?;
+    let table: &Table = catalog.table(&meant(catalog, table))?;
     check_whole_rows(catalog, table)?;
     let encoded = keys.iter().map(|key| encode(table, key));
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
@@ -837,7 +845,9 @@ async fn read_statement(
     tag: &RequestTag,
 ) -> Option<Result<ResultSet>> {
     let StatementContext { catalog, params, .. } = context;
-    let table = |name: &Name| catalog.table(&name.text).map_err(|error| error.at(name.position));
+    let table = |name: &Name| {
+        catalog.table(&meant(catalog, &name.text)).map_err(|error| error.at(name.position))
+    };
     Some(match parsed.statement() {
         Ast::Query(_) => run_query(context, parsed, tag).await,
         Ast::Explain { analyze, .. } => {

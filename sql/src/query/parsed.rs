@@ -525,7 +525,9 @@ impl Parsed {
 
     /// Like [`schema_change`](Self::schema_change), with the changes that this one needs beside it.
     pub(crate) fn schema_changes(&self, catalog: &Catalog) -> Result<Vec<Change>> {
-        let change = self.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+        let mut change =
+            self.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+        language::googlesql::temporary::resolve(&mut change, catalog);
         stack::parsing(|| language::googlesql::indexes::expanded(change, catalog))
     }
 

@@ -203,7 +203,7 @@ impl Parsed {
     /// The name that the catalog has for a table of the statement.
     pub(crate) fn table_name<'n>(&self, catalog: &Catalog, name: &'n Name) -> Result<Cow<'n, str>> {
         if self.postgres.is_none() {
-            return Ok(Cow::Borrowed(&name.text));
+            return Ok(language::names::meant(catalog, &name.text));
         }
         let found = relation(catalog, &name.text, self.search_path());
         found.map(Cow::Owned).map_err(|error| error.at(name.position))

@@ -259,12 +259,11 @@ fn a_temporary_table_follows_other_ddl_unless_that_concerns_it() {
     let create =
         "CREATE TEMP TABLE x ON COMMIT DROP AS SELECT 'a'::e AS a FROM generate_series(1, 300)";
     assert_eq!(own.rows(&format!("{create}; SELECT count(*) FROM x; COMMIT")), ["300"]);
-    for change in ["ALTER TYPE e ADD VALUE 'b'", "CREATE VIEW x AS SELECT 9"] {
-        own.rows(&format!("BEGIN; {create}"));
-        other.rows(change);
-        assert_eq!(own.run("TABLE x"), "ERROR 40001; ready E", "{change}");
-        own.rows("ROLLBACK");
-    }
+    own.rows(&format!("BEGIN; {create}"));
+    other.rows("CREATE VIEW x AS SELECT 9");
+    assert_eq!(own.rows("SELECT count(*) FROM x"), ["300"]);
+    other.rows("ALTER TYPE e ADD VALUE 'b'");
+    assert_eq!(own.run("TABLE x"), "ERROR 40001; ready E");
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub type Reserve = Box<dyn Fn(usize) -> Result<(), Error> + Send + Sync>;
 pub struct PrivateRows {
     keys: KeyRange,
     newest: Mutex<Layers>,
+    /// The keys whose rows end with their transaction.
+    transient: Mutex<Vec<KeyRange>>,
     /// Held from the check of a commit to its outcome.
     committing: Arc<futures::lock::Mutex<()>>,
     reserve: Reserve,
@@ -55,7 +57,7 @@ pub(super) struct Seen {
 /// The rows as a commit will leave them. Dropping this leaves them unchanged.
 pub(super) struct Pending {
     next: Seen,
-    _turn: OwnedMutexGuard<()>,
+    _committing: OwnedMutexGuard<()>,
 }
 
 impl Layer {
@@ -87,12 +89,18 @@ fn bytes(layers: &[Arc<Layer>]) -> usize {
 impl PrivateRows {
     /// Begins without rows.
     pub fn new(keys: KeyRange, reserve: Reserve) -> Arc<PrivateRows> {
-        let (newest, committing) = Default::default();
-        Arc::new(PrivateRows { keys, newest, committing, reserve })
+        let (newest, transient, committing) = Default::default();
+        Arc::new(PrivateRows { keys, newest, transient, committing, reserve })
     }
 
-    /// Removes the other rows.
-    pub fn retain(&self, is_kept: impl Fn(&Key) -> bool) {
+    /// Removes all rows outside `kept`. From now on, no commit keeps its writes within `transient`.
+    pub fn retain(&self, mut kept: Vec<KeyRange>, transient: Vec<KeyRange>) {
+        *self.transient.lock() = transient;
+        kept.sort_by(|one, other| one.start.cmp(&other.start));
+        let is_kept = |key: &Key| {
+            let before = &kept[..kept.partition_point(|range| range.start <= *key)];
+            before.last().is_some_and(|range| range.contains(key))
+        };
         let mut newest = self.newest.lock();
         let rows = merged(&newest).filter(|(key, value)| value.is_some() && is_kept(key));
         *newest = Arc::new([Layer::of(rows)]);
@@ -205,8 +213,8 @@ impl ReadWrite {
 
     /// Takes the private writes out of the commit.
     pub(super) async fn take_private(&self, seen: &Seen) -> Result<Option<Pending>, Error> {
-        let PrivateRows { keys, newest, committing, reserve } = &*seen.rows;
-        let turn = committing.clone().lock_owned().await;
+        let PrivateRows { keys, newest, transient, committing, reserve } = &*seen.rows;
+        let committing = committing.clone().lock_owned().await;
         let mut state = self.open_state()?;
         let mut writes = Vec::new();
         for write in state.own_in(keys, false, usize::MAX) {
@@ -219,10 +227,12 @@ impl ReadWrite {
         if !Arc::ptr_eq(&newest.lock(), &seen.layers) {
             return Err(Error::aborted("another transaction has changed a temporary table"));
         }
+        let transient = transient.lock();
+        writes.retain(|(key, _)| !transient.iter().any(|range| range.contains(key)));
         let next = seen.with(Layer::of(writes.into_iter()));
         reserve(bytes(&next.layers).max(bytes(&seen.layers)))?;
         state.discard(keys.clone());
-        Ok(Some(Pending { next, _turn: turn }))
+        Ok(Some(Pending { next, _committing: committing }))
     }
 }
 

@@ -62,6 +62,8 @@ pub enum Kind {
     Transfer { source: u8, target: u8, reads: bool },
     /// Sends both changes of a transfer and its row together (K13).
     Batch { source: u8, target: u8 },
+    /// Takes the amounts of a transfer from a temporary table that hides `accounts` (G51).
+    Temporary { source: u8, target: u8 },
     /// Takes a job with `SKIP LOCKED`.
     Claim,
     /// Counts the earlier turns under an advisory lock. An outage lets that lock lapse.
@@ -89,6 +91,7 @@ impl Kind {
         match self {
             Kind::Transfer { .. } | Kind::Batch { .. } | Kind::Claim => &["READ COMMITTED"],
             Kind::Numbers { .. } => &["READ COMMITTED"],
+            Kind::Temporary { .. } => &["READ COMMITTED", "temporary tables"],
             Kind::Schedule(_) => &["READ COMMITTED", "LOCK TABLE"],
             Kind::Turn { .. } => &["READ COMMITTED", "advisory locks"],
             Kind::Migration { .. } => &["READ COMMITTED", "DDL in transactions"],
@@ -101,7 +104,8 @@ impl Request {
     pub fn draw(rng: &mut SeededRng, id: usize) -> Request {
         let kind = match rng.random_range(0..32) {
             0..2 => Kind::Batch { source: rng.random_range(0..4), target: rng.random_range(0..4) },
-            2..7 => Kind::Transfer {
+            2 => Kind::Temporary { source: rng.random_range(0..4), target: rng.random_range(0..4) },
+            3..7 => Kind::Transfer {
                 source: rng.random_range(0..4),
                 target: rng.random_range(0..4),
                 reads: rng.random(),
@@ -198,6 +202,22 @@ impl Cast<'_> {
                 };
                 let own = note("source, target", &format!("{source}, {target}"));
                 [change(source, -1), change(target, 1), own].join("; ")
+            }
+            Kind::Temporary { source, target } => {
+                let end = ["PRESERVE ROWS", "DELETE ROWS", "DROP"][id % 3];
+                let create = format!(
+                    "CREATE TEMP TABLE accounts (id bigint PRIMARY KEY, balance bigint) ON COMMIT {end}"
+                );
+                client.ask(&[&create, "INSERT INTO accounts VALUES (0, -1), (1, 1)"]).await?;
+                for (row, account) in [source, target].into_iter().enumerate() {
+                    self.pause(pause).await;
+                    let amount = format!("SELECT balance FROM accounts WHERE id = {row}");
+                    let change = format!(
+                        "UPDATE public.accounts SET balance = balance + ({amount}) WHERE id = {account}"
+                    );
+                    client.ask(&[&change]).await?;
+                }
+                note("source, target", &format!("{source}, {target}"))
             }
             Kind::Claim => {
                 let job = client.value("SELECT id FROM jobs WHERE worker IS NULL ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED").await?;

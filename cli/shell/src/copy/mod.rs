@@ -106,7 +106,7 @@ async fn export(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellErr
     let (query, table) = match inside(request.subject) {
         Some(query) => (query.to_owned(), None),
         None => {
-            let table = read_name(dialect, request.subject);
+            let table = sql::read_table_name(&*shell.session.catalog().await, request.subject);
             let own = columns(shell, &table, is_whole).await;
             let own = Vec::from_iter(own.iter().map(|name| dialect.quoted(name))).join(", ");
             let list = request.columns.unwrap_or(if own.is_empty() { "*" } else { &own });
@@ -143,7 +143,7 @@ fn summary(shell: &Shell) -> fn(fmt::Arguments<'_>) {
 
 async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError> {
     let dialect = shell.database.dialect();
-    let table = read_name(dialect, request.subject);
+    let table = sql::read_table_name(&*shell.session.catalog().await, request.subject);
     shell.check_loaded(&table)?;
     let listed = request.columns.map_or(Vec::new(), |list| names(list, dialect));
     let places =

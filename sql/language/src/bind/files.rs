@@ -49,6 +49,7 @@ impl Binder<'_> {
         let is_stored = || {
             let (catalog, name) = (self.environment.catalog, marked_name(name));
             let name = crate::googlesql::parse::hints::split(&name).0;
+            let name = &*self.meant(name);
             catalog.find(name).is_some()
                 || catalog.objects.find(name).is_some()
                 || name.split_once('.').is_some_and(|(schema, _)| is_system_schema(schema))

@@ -210,9 +210,7 @@ impl Binder<'_> {
         let name = &self.dialect.table_name(self, short)?[..];
         let built_in = || {
             let of_sequence = || {
-                Some(postgres::sequence_query(
-                    postgres::sequence(catalog, name, &[postgres::PUBLIC.to_owned()]).ok()?.object,
-                ))
+                Some(postgres::sequence_query(postgres::sequence_named(catalog, name).ok()?.object))
             };
             postgres::catalog_view(name).map(str::to_owned).or_else(of_sequence)
         };
@@ -232,13 +230,13 @@ impl Binder<'_> {
             let relation = relation.map_err(Error::without_position)?;
             return Ok(self.source_of(relation, Some(alias)));
         }
-        let means_stored = self.means_stored(short);
+        self.check_same_source(name)?;
         if let Some(object) = catalog.objects.find(name)
-            && (means_stored || !catalog.find(name).is_some_and(|table| table.is_temporary()))
             && let Some(view) = object.view()
             && (index.is_none() || self.environment.postgres.is_some())
         {
             refuse_if(index.is_some(), "FORCE_INDEX for a view")?;
+            catalog.check_meanings(object)?;
             self.note_place(object.id, path, given);
             let relation = self.expanding(object, |binder| binder.view(name, view))?;
             let mut source = self.source_of(relation, Some(alias));
@@ -255,10 +253,9 @@ impl Binder<'_> {
             .iter()
             .any(|end| name.ends_with(end));
         let table = catalog
-            .hidden(name)
-            .filter(|_| means_stored)
-            .map_or_else(|| catalog.table(name), Ok)
+            .table(name)
             .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
+        catalog.check_enums(table)?;
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);
@@ -280,11 +277,30 @@ impl Binder<'_> {
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
-    /// Whether a name means a stored table, also if a temporary one has its name (G51).
-    pub(crate) fn means_stored(&self, written: &str) -> bool {
-        let is_public =
-            written.split_once('.').is_some_and(|(schema, _)| schema == postgres::PUBLIC);
-        self.environment.catalog.is_draft() && (is_public || !self.expanded.is_empty())
+    /// Refuses a name in a temporary view if another session has given it to another table or view.
+    fn check_same_source(&self, name: &str) -> Result<()> {
+        let catalog = self.environment.catalog;
+        let text = self.expanded.last().filter(|id| tables::catalog::TEMPORARY_IDS.contains(id));
+        if let Some(object) = text.and_then(|id| catalog.objects.by_id(*id))
+            && let Some(view) = object.view()
+            && catalog.id_of(name).is_some_and(|id| !view.uses.contains(&id))
+        {
+            let message = format!("`{name}` was replaced after view `{}` was created", object.name);
+            return Err(Error::schema(message).with_hint("create the view again"));
+        }
+        Ok(())
+    }
+
+    /// The full name that a name means in GoogleSQL. In a text of the schema, it means a temporary
+    /// table only if it did when that text was declared (G51).
+    pub(crate) fn meant<'n>(&self, written: &'n str) -> std::borrow::Cow<'n, str> {
+        let catalog = self.environment.catalog;
+        let name = crate::names::meant(catalog, written);
+        let Some(text) = self.expanded.last() else { return name };
+        let view = catalog.objects.by_id(*text).and_then(|object| object.view());
+        let is_used =
+            view.zip(catalog.id_of(&name)).is_some_and(|(view, id)| view.uses.contains(&id));
+        if is_used { name } else { written.into() }
     }
 
     /// The id of a table's vector index from before level 8. A scan that forces it reads the table.

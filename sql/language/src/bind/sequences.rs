@@ -75,7 +75,11 @@ fn column_of(call: &ast::Expr) -> Option<&str> {
 /// Returns the id of the sequence behind the identity column `table.column`.
 pub(crate) fn identity(name: &str, catalog: &Catalog) -> Result<u32> {
     let found = name.rsplit_once('.').and_then(|(table, column)| {
-        let id = catalog.find(table)?.definition().column_named(column)?.sequence?;
+        let id = catalog
+            .find(&crate::names::meant(catalog, table))?
+            .definition()
+            .column_named(column)?
+            .sequence?;
         catalog.objects.by_id(id)?.sequence()?.identity_of.is_some().then_some(id)
     });
     found.ok_or_else(|| {

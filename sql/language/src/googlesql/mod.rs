@@ -6,3 +6,4 @@ pub mod indexes;
 pub(crate) mod legacy;
 pub mod parse;
 pub mod strict;
+pub mod temporary;

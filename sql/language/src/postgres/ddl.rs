@@ -15,14 +15,15 @@ pub use objects::setting;
 mod foreign_keys;
 
 use super::restate::qualified;
+use super::texts::with_schema;
 use super::{PUBLIC, find, full_name, object, relation};
-use super::{enum_type, sequence};
+use super::{enum_type, sequence, sequence_named};
 use crate::postgres::parse::{Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
 use scalar::Zone;
 use tables::catalog::clauses::in_schema_of;
-use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
+use tables::catalog::{Catalog, Dialect, ElementKind, Object, TEMPORARY, Table};
 use tables::change::edit::{ObjectEdit, TableEdit};
 use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
@@ -109,7 +110,7 @@ pub fn add_to(
 /// # Errors
 /// No schema of the path exists.
 pub fn new_name(catalog: &Catalog, written: &str, path: &[String]) -> Result<String> {
-    let exists = |schema: &&str| has_schema(catalog, schema);
+    let exists = |schema: &&str| *schema == TEMPORARY || has_schema(catalog, schema);
     let (schema, name) = match written.split_once('.') {
         Some((schema, name)) => (Some(schema).filter(exists), name),
         None => (path.iter().map(String::as_str).find(exists), written),
@@ -218,14 +219,14 @@ impl Planner<'_> {
     /// Returns `None` after a notice if the name is taken and the statement allows that.
     fn created(&mut self, written: &str, if_not_exists: bool) -> Result<Option<String>> {
         let name = new_name(self.catalog, written, self.path)?;
-        let public = &[PUBLIC.to_owned()];
-        let is_numbering = sequence(self.catalog, &name, public).is_ok();
+        let is_numbering = sequence_named(self.catalog, &name).is_ok();
         if is_numbering && !if_not_exists {
             return Err(
                 SqlState::DuplicateTable.error(format!("relation \"{written}\" already exists"))
             );
         }
-        let skips = if_not_exists && (is_numbering || find(self.catalog, &name, public).is_some());
+        let skips = if_not_exists
+            && (is_numbering || find(self.catalog, &with_schema(&name), &[]).is_some());
         self.plan
             .notices
             .extend(skips.then(|| format!("relation \"{written}\" already exists, skipping")));
@@ -256,7 +257,7 @@ impl Planner<'_> {
             Ddl::AlterType(name, change) => self.alter_type(&name.text, change)?,
             Ddl::Comment { class, name, part, text } => self.comment(class, &name, part, text)?,
             Ddl::CreateView { name, or_replace, is_definer, query } => {
-                let name = new_name(self.catalog, &name.text, self.path)?;
+                let name = self.name_of_view(&name.text, &query)?;
                 let (query, tables) = self.stored_query(&name, &query)?;
                 let view = NewObject::View { query, is_definer, tables, names: Vec::new() };
                 self.object(name, view, or_replace, Clauses::default());
@@ -312,6 +313,9 @@ impl Planner<'_> {
                     );
                 }
             }
+            Ddl::CreateSchema { name, .. } if name == TEMPORARY => {
+                return Err(Error::schema(format!("the name `{name}` is reserved")));
+            }
             Ddl::CreateSchema { name, if_not_exists } => match has_schema(self.catalog, &name) {
                 true if if_not_exists => {
                     self.plan.notices.push(format!("schema \"{name}\" already exists, skipping"))
@@ -344,6 +348,20 @@ impl Planner<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The full name of a new view. A view that reads a temporary table is temporary too.
+    fn name_of_view(&mut self, written: &str, query: &str) -> Result<String> {
+        let name = new_name(self.catalog, written, self.path)?;
+        let is_temporary = |name: &String| self.catalog.is_temporary_name(name);
+        if !self.catalog.is_draft()
+            || is_temporary(&name)
+            || !qualified(self.catalog, self.path, &name, query)?.1.iter().any(is_temporary)
+        {
+            return Ok(name);
+        }
+        self.plan.notices.push(format!("view \"{written}\" will be a temporary view"));
+        new_name(self.catalog, &super::parse::temporary_name(written)?, self.path)
     }
 
     /// Gives the tables and enums of a view their schemas. Also returns the tables.
@@ -382,8 +400,9 @@ impl Planner<'_> {
             self.copy(like, &mut table)?;
         }
         for key in &mut table.foreign_keys {
-            let is_own = new_name(self.catalog, &key.table, self.path)
-                .is_ok_and(|referenced| referenced == name);
+            let is_own = full_name(TEMPORARY, &key.table) == name
+                || new_name(self.catalog, &key.table, self.path)
+                    .is_ok_and(|referenced| referenced == name);
             key.table = if is_own { name.clone() } else { self.existing(&key.table)? };
             self.catalog.find(&key.table).map(|to| check_exact(to, &key.referenced)).transpose()?;
         }
@@ -521,9 +540,7 @@ impl Planner<'_> {
             Some(object) if object.stream().is_some() => ObjectClass::Stream,
             Some(object) if object.vector_index().is_some() => ObjectClass::Index,
             Some(_) => ObjectClass::Sequence,
-            None if sequence(self.catalog, name, &[PUBLIC.to_owned()]).is_ok() => {
-                ObjectClass::Sequence
-            }
+            None if sequence_named(self.catalog, name).is_ok() => ObjectClass::Sequence,
             None => ObjectClass::Index,
         }
     }

@@ -1,8 +1,8 @@
 //! PostgreSQL's dialect. [`parse`] builds its trees, `bind` answers the binder's questions, and
 //! `strict` has the rules of strict mode.
 //!
-//! The other modules have the rules that need no scope: which function a call means, which type
-//! several values share, and which table a name means.
+//! The other modules have the rules that need no scope: which function a call means, and which
+//! type several values share.
 
 pub(crate) mod bind;
 pub mod ddl;
@@ -14,12 +14,14 @@ pub mod strict;
 pub mod texts;
 mod views;
 
+pub use crate::names::{find, full_name};
 pub use functions::{functions, returns_rows};
-pub use parse::{PUBLIC, TEMPORARY};
+pub use parse::PUBLIC;
 pub use views::{catalog_view, catalog_views};
 
+use crate::names::meanings;
 use tables::catalog::clauses::NamedSequence;
-use tables::catalog::{Catalog, Dialect, Object};
+use tables::catalog::{Catalog, Object, TEMPORARY};
 use tables::postgres::{Declared, SqlState};
 use tables::{Error, Result};
 
@@ -65,75 +67,14 @@ impl Options {
     }
 }
 
-/// A view finds names in its own schema, and then in `public`.
+/// A view finds names in its own schema, and then in `public`. Nothing temporary hides them.
 pub(crate) fn path_of_view(view: &str) -> Vec<String> {
     view.split_once('.')
         .map(|(schema, _)| schema)
         .into_iter()
-        .chain([PUBLIC])
+        .chain([PUBLIC, TEMPORARY])
         .map(str::to_owned)
         .collect()
-}
-
-/// The name that the catalog has for an element of a schema.
-pub fn full_name(schema: &str, name: &str) -> String {
-    if schema == PUBLIC { name.to_owned() } else { [schema, ".", name].concat() }
-}
-
-/// The full names that a written name can mean, the preferred one first.
-fn meanings(written: &str, path: &[String]) -> Vec<String> {
-    match written.split_once('.') {
-        Some((schema, name)) => vec![full_name(schema, name)],
-        None => path.iter().map(|schema| full_name(schema, written)).collect(),
-    }
-}
-
-/// A name for the table that means no other one, whatever the search path.
-pub fn exact_name(table: &tables::catalog::Table) -> String {
-    if table.is_temporary() && !table.name().contains('.') {
-        return format!("{TEMPORARY}.{}", table.name());
-    }
-    texts::with_schema(table.name())
-}
-
-/// The full name of the table, index, view or sequence that a name means, if there is one.
-pub fn find(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
-    if catalog.is_draft() {
-        let (schema, name) = written.split_once('.').unwrap_or((TEMPORARY, written));
-        match catalog.find(name).filter(|table| table.is_temporary() && table.name() == name) {
-            Some(_) if schema == TEMPORARY => return Some(name.to_owned()),
-            Some(_) if schema == PUBLIC && catalog.hidden(name).is_some() => return None,
-            _ => {}
-        }
-    }
-    find_stored(catalog, written, path)
-}
-
-/// Like [`find`], but a temporary table does not come first.
-pub(crate) fn find_stored(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
-    meanings(written, path).into_iter().find(|name| {
-        let table = catalog.find(name).map(|table| {
-            let synonym = table.definition().synonyms.iter().find(|own| *own == name);
-            synonym.map_or(table.name(), String::as_str)
-        });
-        let index = || {
-            catalog
-                .table_of_index(name)
-                .and_then(|table| table.index(name))
-                .map(|index| index.name())
-        };
-        let object = || {
-            catalog
-                .objects
-                .find(name)
-                .filter(|object| !object.is_schema())
-                .map(|object| &object.name[..])
-        };
-        table
-            .or_else(index)
-            .or_else(object)
-            .is_some_and(|found| found == name || catalog.dialect == Dialect::GoogleSql)
-    })
 }
 
 /// The view, sequence, change stream or schema with this full name.
@@ -146,12 +87,7 @@ fn object<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Object> {
 /// # Errors
 /// `UnknownTable`.
 pub fn relation(catalog: &Catalog, written: &str, path: &[String]) -> Result<String> {
-    find(catalog, written, path).ok_or_else(|| match find_stored(catalog, written, path) {
-        Some(name) => Error::unsupported(format!(
-            "only a query can use \"{written}\" while the temporary table \"{name}\" hides it"
-        )),
-        None => Error::unknown_table(written),
-    })
+    find(catalog, written, path).ok_or_else(|| Error::unknown_table(written))
 }
 
 /// The sequence that a name means, also that of a `serial` or identity column.
@@ -167,12 +103,21 @@ pub(crate) fn sequence<'c>(
         }
         None => None,
     };
-    meanings(written, path).iter().find_map(find).ok_or_else(|| {
-        match self::find(catalog, written, path) {
-            Some(_) => SqlState::WrongObjectType.error(format!("\"{written}\" is not a sequence")),
-            None => Error::unknown_table(written),
-        }
+    // Another relation with the name hides the sequences that come later in the path.
+    let other = self::find(catalog, written, path);
+    let mut names = meanings(catalog, written, path);
+    if let Some(last) = names.iter().position(|name| Some(name) == other.as_ref()) {
+        names.truncate(last + 1);
+    }
+    names.iter().find_map(find).ok_or_else(|| match other {
+        Some(_) => SqlState::WrongObjectType.error(format!("\"{written}\" is not a sequence")),
+        None => Error::unknown_table(written),
     })
+}
+
+/// Like [`sequence`], for a full name.
+pub(crate) fn sequence_named<'c>(catalog: &'c Catalog, name: &str) -> Result<NamedSequence<'c>> {
+    sequence(catalog, &texts::with_schema(name), &[])
 }
 
 /// The query for the one row of a sequence.
@@ -185,7 +130,8 @@ pub(crate) fn sequence_query(sequence: &Object) -> String {
 
 /// The enum that a name means.
 pub(crate) fn enum_type(catalog: &Catalog, written: &str, path: &[String]) -> Result<Declared> {
-    let found = meanings(written, path).iter().find_map(|name| object(catalog, name)?.declared());
+    let found =
+        meanings(catalog, written, path).iter().find_map(|name| object(catalog, name)?.declared());
     found.ok_or_else(|| match find(catalog, written, path) {
         Some(_) => Error::unsupported("the row of a table is not supported as a type"),
         None => SqlState::UndefinedObject.error(format!("type \"{written}\" does not exist")),

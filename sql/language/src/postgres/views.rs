@@ -33,7 +33,7 @@ const VIEWS: &[(&str, &str)] = &[
         NULL::name AS default_character_set_catalog, NULL::name AS default_character_set_schema, NULL::name AS default_character_set_name,
         NULL::varchar AS sql_path FROM pg_catalog.pg_namespace"),
     ("information_schema.tables", "SELECT current_database() AS table_catalog, nspname AS table_schema, relname AS table_name,
-        CASE relkind WHEN 'r' THEN 'BASE TABLE' ELSE 'VIEW' END::varchar AS table_type, NULL::name AS self_referencing_column_name,
+        CASE WHEN relpersistence = 't' THEN 'LOCAL TEMPORARY' WHEN relkind = 'r' THEN 'BASE TABLE' ELSE 'VIEW' END::varchar AS table_type, NULL::name AS self_referencing_column_name,
         NULL::varchar AS reference_generation, NULL::name AS user_defined_type_catalog, NULL::name AS user_defined_type_schema,
         NULL::name AS user_defined_type_name, CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_insertable_into,
         'NO'::varchar AS is_typed, NULL::varchar AS commit_action, spanner_parent AS parent_table_name, spanner_on_delete AS on_delete_action,

@@ -135,8 +135,7 @@ pub struct CreateTableAs {
     pub query: Box<Query>,
 }
 
-/// A statement that begins or ends a batch of schema changes.
-/// `CREATE TABLE` with `TEMP` or `OR REPLACE`.
+/// `CREATE TABLE` with `TEMP` or `OR REPLACE`, or `CREATE TEMP VIEW`.
 #[derive(Clone)]
 pub struct Creation {
     pub name: String,
@@ -146,6 +145,7 @@ pub struct Creation {
     pub replaces: bool,
 }
 
+/// A statement that begins or ends a batch of schema changes.
 #[derive(Clone)]
 pub enum BatchCommand {
     Start,

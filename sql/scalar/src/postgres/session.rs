@@ -77,7 +77,8 @@ pub(super) static ROWS: &[Row] = &[
     sql(
         "current_schemas",
         "bool > name[]",
-        "CASE WHEN a1 THEN '{pg_catalog}'::name[] END || ARRAY(\
+        "ARRAY(SELECT nspname FROM pg_catalog.pg_namespace WHERE a1 AND nspname = 'pg_temp' \
+        AND current_setting('search_path') !~ '(^|,)[ \"]*pg_temp[ \"]*(,|$)') || CASE WHEN a1 THEN '{pg_catalog}'::name[] END || ARRAY(\
         SELECT nspname FROM unnest(string_to_array(current_setting('search_path'), ',')) WITH ORDINALITY p(name, n), \
         pg_catalog.pg_namespace WHERE nspname = CASE btrim(p.name, ' \"') WHEN '$user' THEN current_user::text ELSE btrim(p.name, ' \"') END ORDER BY p.n)",
     ),
@@ -102,7 +103,11 @@ pub(super) static ROWS: &[Row] = &[
     ),
     sql("getdatabaseencoding pg_client_encoding", "> name", "'UTF8'::name"),
     sql("pg_is_in_recovery", "> bool", "false"),
-    sql("pg_my_temp_schema", "> oid", "0::oid"),
+    sql(
+        "pg_my_temp_schema",
+        "> oid",
+        "coalesce((SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = 'pg_temp'), 0::oid)",
+    ),
     sql("pg_is_other_temp_schema pg_relation_is_publishable", "oid > bool", "a1 IS NULL"),
     sql("pg_table_is_visible", "oid > bool", VISIBLE),
     sql(

@@ -82,9 +82,12 @@ impl Session {
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
         // Its statements would mean the stored table.
-        let shown = self.database.catalog().await;
-        if let Some(table) = shown.tables().find(|table| shown.hidden(table.name()).is_some()) {
-            let name = table.name();
+        let (temporary, stored) =
+            (self.database.temporary_tables(), self.database.schema.newest().await);
+        let mut names = temporary.iter().flat_map(|tables| tables.names());
+        if let Some(name) =
+            names.find(|name| stored.id_of(name).is_some() || stored.table_of_index(name).is_some())
+        {
             return Err(state_error(&format!(
                 "a batch cannot begin while a temporary table hides `{name}`"
             )));

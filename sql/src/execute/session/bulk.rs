@@ -41,7 +41,7 @@ impl Session {
         let Some((_, name)) = parsed.changed_table() else { return Ok(()) };
         let reads = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = reads.current_catalog().await?;
-        for other in blockers(&catalog, catalog.table(&name.text)?) {
+        for other in blockers(&catalog, catalog.table(&parsed.table_name(&catalog, name)?)?) {
             let any = Parsed::new(&format!("SELECT 1 FROM {} LIMIT 1", quoted_name(other.name())))?;
             if !reads.run_any(&any, &NO_PARAMS).await?.collect().await?.is_empty() {
                 let message = format!(

@@ -1,8 +1,6 @@
 //! The one function that decides how a statement of DDL runs, in both dialects (G27).
 
 use crate::execute::ddl_plan::{DdlPlan, Form, Needs};
-use std::sync::Arc;
-use tables::catalog::Catalog;
 
 /// How a statement of DDL runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,14 +21,8 @@ pub(super) struct Situation {
     pub is_fenced: bool,
     /// Whether a statement that would leave the catalog as it is may skip its wait for the schema lock.
     pub skips_idle_changes: bool,
-    /// `None` unless the session has temporary tables.
-    pub temporary: Option<WithTemporary>,
-}
-
-/// The catalog with a session's temporary tables, and the statement's plan for that.
-pub(super) struct WithTemporary {
-    pub catalog: Arc<Catalog>,
-    pub plan: DdlPlan,
+    /// If the session has temporary tables, the statement's plan for the catalog with them.
+    pub with_temporary: Option<DdlPlan>,
 }
 
 /// Chooses the route. Outside a transaction, `plan` is that for the stored catalog.
@@ -46,8 +38,8 @@ pub(super) fn route(plan: &DdlPlan, situation: &Situation) -> Route {
     if situation.is_fenced {
         return Route::Transactional;
     }
-    // Only a transaction sees temporary tables (G51).
-    if situation.temporary.as_ref().is_some_and(|temporary| temporary.concern(plan)) {
+    // An online change would not see temporary tables, so they must make no difference (G51).
+    if situation.with_temporary.as_ref().is_some_and(|other| !is_same(plan, other)) {
         return Route::Transactional;
     }
     let is_empty = plan.form == Form::Changes && plan.planned.is_ok() && plan.changes().is_empty();
@@ -57,12 +49,8 @@ pub(super) fn route(plan: &DdlPlan, situation: &Situation) -> Route {
     Route::Online
 }
 
-impl WithTemporary {
-    /// Whether the statement may mean a temporary table. `stored` is its plan without them.
-    fn concern(&self, stored: &DdlPlan) -> bool {
-        let missing = stored.missing_table().and_then(|name| self.catalog.find(name));
-        self.catalog.any_hidden().is_some()
-            || self.plan.changes_temporary_table()
-            || missing.is_some_and(|table| table.is_temporary())
-    }
+fn is_same(plan: &DdlPlan, other: &DdlPlan) -> bool {
+    plan.is_valid()
+        && other.is_valid()
+        && (plan.form, plan.changes()) == (other.form, other.changes())
 }

@@ -2,11 +2,11 @@
 //! online changes. This file has the other, which makes DDL a part of a transaction.
 
 use super::postgres::in_block;
-use super::route::{Route, Situation, WithTemporary, route};
+use super::route::{Route, Situation, route};
 use super::state::Work;
 use super::timeout::{Timer, repeated_victim, within};
 use super::{Session, state_error};
-use crate::execute::ddl_plan::{DdlPlan, Planner};
+use crate::execute::ddl_plan::{DdlPlan, Needs, Planner};
 use crate::execute::strict::check_postgres;
 use crate::parser::{Ast, Characteristics, SchemaCommand};
 use crate::query::Params;
@@ -63,6 +63,9 @@ impl Session {
             Route::Online => Box::pin(self.define_online(&plan, locks, parsed, params)).await,
             Route::Transactional => {
                 drop(locks);
+                if plan.needs == Needs::Temporary && self.database.temporary.is_none() {
+                    self.database = self.database.with_own_temporary();
+                }
                 Box::pin(self.define_atomically(planner, params)).await
             }
         }
@@ -96,17 +99,16 @@ impl Session {
         if self.in_transaction() {
             return Situation { in_transaction: true, ..Situation::default() };
         }
-        let mut temporary = None;
+        let mut with_temporary = None;
         if self.database.temporary_tables().is_some() {
             let catalog = self.database.catalog().await;
-            let plan = DdlPlan::new(parsed, &catalog, self.database.schema.formulas());
-            temporary = Some(WithTemporary { catalog, plan });
+            with_temporary = Some(DdlPlan::new(parsed, &catalog, self.database.schema.formulas()));
         }
         Situation {
             in_transaction: false,
             is_fenced: self.rules.has_advisory_lock() && !parsed.is_concurrent(),
             skips_idle_changes: self.rules.has_postgres_ddl(),
-            temporary,
+            with_temporary,
         }
     }
 
@@ -132,9 +134,6 @@ impl Session {
         planner: &Planner<'_>,
         params: &Params,
     ) -> Result<ResultSet> {
-        if planner.parsed.creates_temporary() && self.database.temporary.is_none() {
-            self.database = self.database.with_own_temporary();
-        }
         let timer = self.ddl_timer();
         if self.in_transaction() {
             return self.add_to_draft(&timer, planner, params).await;

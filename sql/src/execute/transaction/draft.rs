@@ -14,6 +14,7 @@ use proto::request::Receipt;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use tables::ErrorKind;
+use tables::catalog::OnCommit;
 use tables::catalog::clauses::Materialized;
 use tables::change::edit::{SequenceOption, TableEdit};
 use tables::change::{Change, CreateTable, TableChange};
@@ -29,8 +30,6 @@ pub(crate) struct Draft {
     pub migration: Migration,
     /// The statements, for `SHOW SCHEMA HISTORY`.
     pub texts: Vec<Arc<str>>,
-    /// The id of each new temporary table, and whether the commit drops it.
-    temporary: Vec<(u32, bool)>,
     /// Without the schema lock, the same tables on top of a newer catalog.
     next: OnceLock<Box<Draft>>,
 }
@@ -41,13 +40,7 @@ impl Draft {
     }
 
     fn with(&self, migration: Migration) -> Draft {
-        let Draft { texts, temporary, .. } = self;
-        Draft {
-            migration,
-            texts: texts.clone(),
-            temporary: temporary.clone(),
-            next: OnceLock::new(),
-        }
+        Draft { migration, texts: self.texts.clone(), next: OnceLock::new() }
     }
 }
 
@@ -64,15 +57,8 @@ struct Definer<'d> {
     parsed: &'d Parsed,
     params: &'d Params,
     notices: &'d mut Vec<String>,
-    /// What happens to a table that has the name of the new one.
-    namesake: Namesake,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum Namesake {
-    Stays,
-    Hidden,
-    Dropped,
+    /// Whether a table that has the name of the new one is dropped.
+    replaces: bool,
 }
 
 fn exact(name: &str) -> Name {
@@ -91,9 +77,14 @@ impl Transaction {
         self.txn.end_statement().await?;
         parsed.rules().note_writer(&self.txn);
         let undo = Undo::new(&self.txn);
-        let namesake = Namesake::Stays;
-        let mut definer =
-            Definer { transaction: self.clone(), planner, parsed, params, notices, namesake };
+        let mut definer = Definer {
+            transaction: self.clone(),
+            planner,
+            parsed,
+            params,
+            notices,
+            replaces: false,
+        };
         match Box::pin(definer.run()).await {
             Ok(result) => {
                 self.written.set(self.txn.bytes_in_memory())?;
@@ -131,8 +122,7 @@ impl Transaction {
         } else {
             Box::pin(Migration::without_schema_lock(self.enter_stored().await?, &self.txn)).await?
         };
-        let (texts, temporary, next) = Default::default();
-        Ok(Draft { migration, texts, temporary, next })
+        Ok(Draft { migration, texts: Vec::new(), next: OnceLock::new() })
     }
 
     /// Prepares the draft for a statement. Only one about temporary tables needs no schema lock (G46).
@@ -198,18 +188,19 @@ impl Transaction {
     pub(crate) async fn commit_draft(mut self) -> Result<Receipt> {
         let (txn, author) = (self.txn.clone(), self.active.author());
         let commit = async {
-            let dropped = self.drop_temporary().await?;
+            self.drop_temporary().await?;
             let temporary = self.temporary.clone();
             let migration = &self.own_draft().await?.migration;
-            let lasting = temporary.map(|of| Ok::<_, Error>((of, migration.lasting(&dropped)?)));
-            let lasting = lasting.transpose()?;
+            let lasting = migration.lasting()?;
             let receipt = if migration.has_schema_lock() {
                 Box::pin(migration.commit(&txn, &author)).await?
             } else {
                 self.enter_stored().await?.bind_as(&txn, &author).await?;
                 txn.commit().await?
             };
-            lasting.into_iter().for_each(|(temporary, tables)| temporary.keep(tables));
+            if let Some(temporary) = temporary {
+                temporary.keep(lasting);
+            }
             Ok(receipt)
         };
         let committed = commit.await;
@@ -220,24 +211,10 @@ impl Transaction {
         committed
     }
 
-    /// Drops the tables with `ON COMMIT DROP`, and returns their ids.
-    async fn drop_temporary(&mut self) -> Result<Vec<u32>> {
-        let mut dropped = Vec::new();
-        for (id, drops) in std::mem::take(&mut self.own_draft().await?.temporary) {
+    /// Drops the tables with `ON COMMIT DROP`, and what depends on them.
+    async fn drop_temporary(&mut self) -> Result<()> {
+        for id in self.own_draft().await?.migration.dropped_on_commit() {
             let Some(table) = self.catalog().by_id(id) else { continue };
-            if !drops && !table.is_temporary() {
-                return Err(Error::unsupported(
-                    "a temporary table that refers to a stored one must end with its transaction",
-                )
-                .with_hint("Create it with ON COMMIT DROP."));
-            }
-            if !drops {
-                continue;
-            }
-            dropped.push(id);
-            if !self.draft.as_ref().is_some_and(|draft| draft.migration.has_schema_lock()) {
-                continue; // nothing stored depends on it
-            }
             let removal = Ddl::Drop {
                 class: ObjectClass::Table,
                 names: vec![exact(table.name())],
@@ -250,7 +227,7 @@ impl Transaction {
                 self.apply(&change, None).await?;
             }
         }
-        Ok(dropped)
+        Ok(())
     }
 }
 
@@ -294,12 +271,14 @@ impl Definer<'_> {
                 return Ok(if is_temporary { Needs::Temporary } else { Needs::SchemaLock });
             }
             Box::pin(transaction.lock_for(planner)).await?
-        } else if transaction.temporary.is_some() {
-            let Transaction { draft, pins, .. } = &*transaction;
-            let pin = draft.as_ref().map_or(&pins.begun, |draft| draft.last().migration.pin());
-            let plan = planner.plan(pin.catalog());
+        } else if let Some(temporary) = &transaction.temporary {
+            let catalog = match &transaction.draft {
+                Some(draft) => draft.last().migration.pin().catalog().clone(),
+                None => temporary.tables().over(&transaction.pins.begun.schema().last())?,
+            };
+            let plan = planner.plan(&catalog);
             // Without table locks, only the schema lock shows that the catalog is current.
-            if plan.needs == Needs::Nothing && pin.catalog().any_hidden().is_none() {
+            if plan.needs == Needs::Nothing {
                 return Ok(Needs::SchemaLock);
             }
             plan
@@ -327,41 +306,29 @@ impl Definer<'_> {
         Ok(ResultSet::done(Command::of(&change)))
     }
 
-    /// `CREATE TABLE` with `TEMP` or `OR REPLACE`.
+    /// A creation with `TEMP` or `OR REPLACE`.
     async fn create(&mut self, creation: &Creation) -> Result<ResultSet> {
-        let Creation { name, plain, is_temporary, replaces } = creation;
+        let Creation { name, plain, replaces, .. } = creation;
         let known = self.transaction.catalog().find(name);
         // A synonym does not stand for its table here.
-        let known = known.filter(|table| table.name().eq_ignore_ascii_case(name));
-        self.namesake = match known.map(|of| of.is_temporary()) {
-            Some(false) if *is_temporary => Namesake::Hidden,
-            Some(was_temporary) if *replaces && was_temporary == *is_temporary => Namesake::Dropped,
-            _ => Namesake::Stays,
-        };
+        self.replaces =
+            *replaces && known.is_some_and(|table| table.name().eq_ignore_ascii_case(name));
         self.googlesql(&self.parsed.part(plain)).await
     }
 
     /// Makes room for a new table. A query that has begun still reads the old one.
     async fn free_name(&mut self, name: &str) -> Result<()> {
-        match self.namesake {
-            Namesake::Stays => Ok(()),
-            Namesake::Hidden => self.transaction.own_draft().await?.migration.hide(name),
-            Namesake::Dropped => {
-                let removal = Change::DropTableAndIndexes { name: name.into(), if_exists: false };
-                self.transaction.apply(&removal, None).await?;
-                if self.transaction.catalog().find(name).is_none() {
-                    return Ok(());
-                }
-                // The dropped table has hidden this one.
-                self.transaction.own_draft().await?.migration.hide(name)
-            }
+        if !self.replaces {
+            return Ok(());
         }
+        let removal = Change::DropTableAndIndexes { name: name.into(), if_exists: false };
+        self.transaction.apply(&removal, None).await
     }
 
     async fn postgres(&mut self, ddl: &Ddl) -> Result<ResultSet> {
         let before = self.transaction.catalog().clone();
         match ddl {
-            Ddl::Temporary(creation, drops) => self.temporary(creation, *drops).await,
+            Ddl::Temporary(creation, on_commit) => self.temporary(creation, *on_commit).await,
             Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, materialized } => {
                 let name = ddl::new_name(&before, &name.text, self.parsed.search_path())?;
                 let table = CreateTable {
@@ -383,30 +350,16 @@ impl Definer<'_> {
         }
     }
 
-    async fn temporary(&mut self, creation: &Ddl, drops: bool) -> Result<ResultSet> {
-        let (Ddl::CreateTable(CreateTable { name, .. })
-        | Ddl::CreateTableAs { name: Name { text: name, .. }, .. }) = creation
-        else {
-            return Err(Error::internal("only a table can be temporary"));
-        };
+    async fn temporary(&mut self, creation: &Ddl, on_commit: OnCommit) -> Result<ResultSet> {
         let before = self.transaction.catalog().clone();
-        let name = ddl::new_name(&before, name, self.parsed.search_path())?;
-        let (known, made) = (before.find(&name), &self.transaction.own_draft().await?.temporary);
-        let is_own =
-            known.is_some_and(|of| of.is_temporary() || made.iter().any(|(id, _)| *id == of.id()));
-        if !is_own && known.is_some() {
-            self.namesake = Namesake::Hidden;
-        } else if !is_own && language::postgres::find(&before, &with_schema(&name), &[]).is_some() {
-            return Err(Error::unsupported(
-                "a temporary table with the name of a view, a sequence or an index is not supported",
-            ));
-        }
-        if matches!(creation, Ddl::CreateTable(_)) {
-            self.free_name(&name).await?;
-        }
         let result = Box::pin(self.postgres(creation)).await?;
-        let id = self.transaction.catalog().table(&name)?.id();
-        self.transaction.own_draft().await?.temporary.extend((!is_own).then_some((id, drops)));
+        if let Ddl::CreateTable(CreateTable { name, .. })
+        | Ddl::CreateTableAs { name: Name { text: name, .. }, .. } = creation
+            && before.find(name).is_none()
+            && let Some(table) = self.transaction.catalog().find(name).map(|table| table.id())
+        {
+            self.transaction.own_draft().await?.migration.set_on_commit(table, on_commit);
+        }
         Ok(result)
     }
 
@@ -443,9 +396,8 @@ impl Definer<'_> {
         names: &[String],
         has_rows: bool,
     ) -> Result<ResultSet> {
-        let Definer { transaction, parsed, params, namesake, .. } = self;
+        let Definer { transaction, parsed, params, .. } = self;
         if statement.table.if_not_exists
-            && *namesake == Namesake::Stays
             && transaction.catalog().find(&statement.table.name).is_some()
         {
             return Ok(ResultSet::done(Command::CreateTable));

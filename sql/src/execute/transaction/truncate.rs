@@ -5,7 +5,7 @@ use crate::parser::Name;
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
-use language::postgres::exact_name;
+use language::postgres::texts::with_schema;
 use proto::locking::TableMode;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Table};
@@ -100,8 +100,10 @@ impl Transaction {
         let deferring =
             Transaction { deferred: Some(Deferred::of_all_keys().into()), ..self.clone() };
         for table in tables {
-            let deletion =
-                Parsed::in_postgres(&format!("DELETE FROM {}", quote_path(&exact_name(table))))?;
+            let deletion = Parsed::in_postgres(&format!(
+                "DELETE FROM {}",
+                quote_path(&with_schema(table.name()))
+            ))?;
             Box::pin(deferring.run_any(&deletion, &NO_PARAMS)).await?;
         }
         deferring.check_deferred(true).await?;

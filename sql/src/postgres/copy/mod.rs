@@ -217,7 +217,7 @@ impl Connection {
         let names = insert_columns(None, table)?
             .into_iter()
             .map(|position| quote_ident(&table.columns()[position].name));
-        let from = quote_path(&language::postgres::exact_name(table));
+        let from = quote_path(&language::postgres::texts::with_schema(table.name()));
         Ok(format!("SELECT {} FROM {from}", Vec::from_iter(names).join(", ")))
     }
 

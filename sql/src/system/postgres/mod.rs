@@ -278,15 +278,16 @@ impl Source<'_> {
         let (schema, own) = name.split_once('.').unwrap_or((PUBLIC, name));
         let is_hidden = language::postgres::find(self.catalog, own, &self.path)
             .is_some_and(|first| first != name);
-        if !is_hidden && self.path.iter().any(|listed| listed == schema) {
-            own.to_owned()
-        } else {
-            format!("{schema}.{own}")
-        }
+        let is_searched =
+            self.catalog.is_temporary_name(name) || self.path.iter().any(|listed| listed == schema);
+        if !is_hidden && is_searched { own.to_owned() } else { format!("{schema}.{own}") }
     }
 
     /// The OID of the schema of an element.
     fn namespace(&self, name: &str) -> i64 {
+        if self.catalog.is_temporary_name(name) {
+            return server::TEMPORARY_OID;
+        }
         let schema = name.split_once('.').and_then(|(schema, _)| self.catalog.objects.find(schema));
         schema.map_or(server::PUBLIC_OID, |schema| oid(schema.id))
     }

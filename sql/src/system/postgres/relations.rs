@@ -248,7 +248,7 @@ impl Class<'_> {
             namespace,
             method,
             has_index,
-            if table.is_some_and(Table::is_temporary) { "t" } else { "p" },
+            if source.catalog.is_temporary_name(name) { "t" } else { "p" },
             kind,
             columns as i64,
             checks as i64,

@@ -15,6 +15,7 @@ use tables::postgres::quote_ident;
 use tables::postgres::quote_path;
 
 pub(super) const PUBLIC_OID: i64 = 2_200;
+pub(super) const TEMPORARY_OID: i64 = 13_001;
 pub(super) const SCHEMAS: [(i64, &str); 3] =
     [(11, CATALOG), (PUBLIC_OID, PUBLIC), (13_000, "information_schema")];
 /// The access methods, each with the `relkind` that uses it. The first of a kind is its default.
@@ -157,6 +158,9 @@ fn namespaces(source: &Source<'_>) -> Rows {
     SCHEMAS
         .into_iter()
         .filter(|(_, name)| *name != PUBLIC || has_schema(source.catalog, PUBLIC))
+        .chain(
+            source.catalog.has_temporary().then_some((TEMPORARY_OID, tables::catalog::TEMPORARY)),
+        )
         .chain(own)
         .map(|(oid, name)| {
             row![oid, name, if name == PUBLIC { open() } else { source.acl(oid, None, "UC") }]

@@ -38,6 +38,8 @@ pub struct Object {
     /// For a view, function or graph, the ids that the binder has resolved in its text (J14). `None` if an
     /// older program has written the text, or if the binder does not support it.
     pub resolved: Option<BTreeSet<u32>>,
+    /// For a temporary view, what its names meant when it was declared. This is never stored.
+    pub meanings: Option<super::Meanings>,
     /// How the author has spelled the declaration.
     pub spellings: Spellings,
     /// Whether a sequence gives 1, 2, 3, without reversing their bits.
@@ -221,6 +223,7 @@ impl Object {
             name: name.to_owned(),
             kind,
             resolved: None,
+            meanings: None,
             spellings: Spellings::new(),
             ascends: false,
             counting: None,

@@ -17,8 +17,6 @@ type Dependent = BTreeMap<u32, Vec<Arc<Table>>>;
 pub(super) struct Tables {
     pub by_id: BTreeMap<u32, Arc<Table>>,
     pub by_name: Named,
-    /// The stored tables whose names temporary ones have.
-    pub hidden: Named,
     pub synonyms: Named,
     /// The table of each index.
     pub indexes: Named,
@@ -51,9 +49,6 @@ impl Tables {
             self.dropping.insert(table.id(), table);
             return Ok(());
         }
-        if table.is_temporary() {
-            self.hide(&definition.name.to_lowercase());
-        }
         self.each_name(definition, |map, name| drop(map.insert(name.into(), table.clone())));
         self.each_list(definition, |list| {
             list.insert(list.partition_point(|other| other.id() < table.id()), table.clone());
@@ -67,14 +62,7 @@ impl Tables {
         if let Some(table) = self.by_id.remove(&id) {
             self.each_name(table.definition(), |map, name| drop(map.remove(name)));
             self.each_list(table.definition(), |list| list.retain(|other| other.id() != id));
-            if !self.hidden.is_empty() {
-                self.by_name.extend(self.hidden.remove_entry(&*table.name().to_lowercase()));
-            }
         }
-    }
-
-    pub fn hide(&mut self, name: &str) {
-        self.hidden.extend(self.by_name.remove_entry(name));
     }
 
     fn each_name(&mut self, table: &Definition, visit: impl Fn(&mut Named, &str)) {

@@ -1,9 +1,13 @@
 //! The temporary tables of a connection, which it sees on top of each stored catalog (G51).
+//!
+//! They have their own schema and their own ids, so nothing stored can have the same name or keys.
 
 use super::counter::Counters;
-use super::{Catalog, Definition, Object, Record, Table, names};
+use super::meanings::has_grown;
+use super::{Catalog, Definition, Object, Path, Record, SameName, Table};
 use crate::encoding::Prefix;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, SqlState};
+use crate::postgres::Declared;
 use parking_lot::Mutex;
 use proto::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,13 +18,32 @@ use truetime::Timestamp;
 /// The ids of temporary tables, and of their parts.
 pub const TEMPORARY_IDS: Range<u32> = 1 << 29..1 << 30;
 
-/// The definitions of temporary tables and their sequences.
+/// The schema of temporary tables, views and sequences.
+pub const TEMPORARY: &str = "pg_temp";
+
+/// What a commit does to a temporary table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnCommit {
+    /// It keeps the table and its rows.
+    #[default]
+    PreserveRows,
+    /// It empties the table.
+    DeleteRows,
+    /// It drops the table.
+    Drop,
+}
+
+/// The definitions of temporary tables, views and sequences.
 #[derive(Default)]
 pub struct TemporaryTables {
     tables: Vec<Arc<Table>>,
     pub(crate) objects: BTreeMap<u32, Option<Object>>,
     pub(crate) counters: Counters,
+    /// The tables that have an `ON COMMIT` clause, by their ids.
+    pub(crate) on_commit: BTreeMap<u32, OnCommit>,
     pub(crate) next_id: Option<u32>,
+    /// Each enum of the tables, with all labels that the session has seen.
+    enums: Mutex<BTreeMap<u32, Declared>>,
     /// The last stored catalog, and the same with these tables.
     last: Mutex<Option<[Arc<Catalog>; 2]>>,
 }
@@ -29,6 +52,12 @@ impl Table {
     /// Whether only one connection has the table.
     pub fn is_temporary(&self) -> bool {
         TEMPORARY_IDS.contains(&self.id())
+    }
+
+    /// The ids of its parent, and of the tables that its foreign keys refer to.
+    pub(crate) fn links(&self) -> impl Iterator<Item = u32> {
+        let Definition { parent, foreign_keys, .. } = self.definition();
+        foreign_keys.iter().map(|key| key.table).chain(parent.map(|link| link.parent))
     }
 }
 
@@ -40,93 +69,74 @@ impl TemporaryTables {
         KeyRange { start, end }
     }
 
-    /// Takes the tables from the draft of a transaction, without the `dropped` ones.
-    pub(crate) fn of(draft: &Catalog, next_id: Option<u32>, dropped: &[u32]) -> TemporaryTables {
-        let is_kept = |id: u32| TEMPORARY_IDS.contains(&id) && !dropped.contains(&id);
-        let tables = draft.tables.by_id.range(TEMPORARY_IDS).filter(|(id, _)| is_kept(**id));
-        let tables = Vec::from_iter(tables.map(|(_, table)| table.clone()));
-        let objects = draft.objects.iter().filter(|object| {
-            TEMPORARY_IDS.contains(&object.id) && object.owning_table().is_none_or(is_kept)
-        });
+    /// Takes the tables from the draft of a transaction.
+    pub(crate) fn of(
+        draft: &Catalog,
+        next_id: Option<u32>,
+        mut on_commit: BTreeMap<u32, OnCommit>,
+    ) -> TemporaryTables {
+        let tables = draft.tables.by_id.range(TEMPORARY_IDS).map(|(_, table)| table.clone());
+        let tables = Vec::from_iter(tables);
+        let objects = draft.objects.iter().filter(|object| TEMPORARY_IDS.contains(&object.id));
         let objects = BTreeMap::from_iter(objects.map(|object| (object.id, Some(object.clone()))));
         let mut counters = draft.draft.as_deref().cloned().unwrap_or_default();
         counters.retain(|id, _| objects.contains_key(id));
-        let next_id = next_id.filter(|_| !tables.is_empty());
-        TemporaryTables { tables, objects, counters, next_id, last: Mutex::default() }
+        on_commit.retain(|id, _| draft.by_id(*id).is_some());
+        let next_id = next_id.filter(|_| !tables.is_empty() || !objects.is_empty());
+        TemporaryTables { tables, objects, counters, on_commit, next_id, ..Default::default() }
     }
 
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.tables.is_empty()
+        self.tables.is_empty() && self.objects.is_empty()
     }
 
-    /// The ids that the keys of the rows and of the index entries begin with.
-    pub fn key_ids(&self) -> BTreeSet<u32> {
-        let paths = self.tables.iter().flat_map(|table| {
+    /// The keys of the rows and of the index entries of the tables with this clause.
+    pub fn keys_with(&self, clause: OnCommit) -> Vec<KeyRange> {
+        let has_clause = |table: &&Arc<Table>| {
+            self.on_commit.get(&table.id()).copied().unwrap_or_default() == clause
+        };
+        let paths = self.tables.iter().filter(has_clause).flat_map(|table| {
             table.indexes().iter().map(|index| index.path()).chain([table.path()])
         });
-        paths.map(|path| path.id()).collect()
+        paths.map(Path::range).collect()
     }
 
-    /// Refuses tables that could not outlive the transaction with this draft.
-    pub(crate) fn check(&self, draft: &Catalog) -> Result<()> {
-        let refusal = |what: &str| Err(Error::unsupported(format!("{what} is not supported")));
-        let is_own = |id: u32| self.tables.iter().any(|table| table.id() == id);
-        let links = |table: &Table| {
-            let Definition { parent, foreign_keys, .. } = table.definition();
-            let parent = parent.map(|link| link.parent);
-            Vec::from_iter(foreign_keys.iter().map(|key| key.table).chain(parent))
-        };
-        for table in draft.tables.by_id.values() {
-            if is_own(table.id()) && !links(table).into_iter().all(is_own)
-                || !table.is_temporary() && links(table).into_iter().any(is_own)
-            {
-                return refusal("a reference between a temporary table and a longer-lived one");
-            }
-        }
-        for table in &self.tables {
-            if table.definition().deletion.is_some() {
-                return refusal("a row deletion policy in a temporary table");
-            }
-            if table.columns().iter().any(|column| column.commit_timestamp) {
-                return refusal("a commit timestamp in a temporary table");
-            }
-        }
-        for object in draft.objects.iter().filter(|of| !TEMPORARY_IDS.contains(&of.id)) {
-            let granted = object.role().into_iter().flat_map(|role| &role.grants).map(|of| of.on);
-            let watched = object.stream().into_iter().flat_map(|of| &of.tables).map(|of| of.0);
-            let indexed = object.vector_index().map(|index| index.table);
-            if draft
-                .sources(object)
-                .into_iter()
-                .chain(granted)
-                .chain(watched)
-                .chain(indexed)
-                .any(is_own)
-            {
-                return Err(Error::unsupported(format!(
-                    "{} cannot use a temporary table",
-                    object.described()
-                )));
-            }
-        }
-        Ok(())
+    /// The names of the tables, indexes, views and sequences, without their schema.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let of_tables = self.tables.iter().flat_map(|table| {
+            table.indexes().iter().map(|index| index.name()).chain([table.name()])
+        });
+        let of_objects = self.objects.values().flatten().map(|object| &object.name[..]);
+        of_tables.chain(of_objects).filter_map(|name| name.rsplit('.').next())
     }
 
-    /// The records of the tables. Their enums have the labels that `stored` has.
+    /// The records of the tables. Their enums have the labels that `stored` has added.
     pub(crate) fn records(&self, stored: &Catalog) -> BTreeMap<u32, Record> {
         let record = |table: &Arc<Table>| {
             let mut definition = Definition { old_keys: Vec::new(), ..table.definition().clone() };
             for column in &mut definition.columns {
-                let present = || stored.objects.by_id(column.declared?.as_enum()?.id)?.declared();
-                column.declared = present().or(column.declared);
+                column.declared = column.declared.map(|declared| self.followed(declared, stored));
             }
             (table.id(), Record::new(None, Timestamp::MIN, Some(definition)))
         };
         self.tables.iter().map(record).collect()
     }
 
-    /// A stored catalog with these tables. They hide stored tables with their names.
+    /// The form that an enum has in a stored catalog, unless a label that rows may have is renamed there.
+    fn followed(&self, declared: Declared, stored: &Catalog) -> Declared {
+        let Some(id) = declared.as_enum().map(|labels| labels.id) else { return declared };
+        let mut seen = self.enums.lock();
+        let longest = seen.entry(id).or_insert(declared);
+        match stored.enum_now(declared) {
+            Some(now) if has_grown(*longest, now) => *longest = now,
+            Some(earlier) if has_grown(earlier, *longest) => return earlier, // a read of the past
+            _ => {}
+        }
+        *longest
+    }
+
+    /// A stored catalog with these tables.
     ///
     /// # Errors
     /// `Internal` if a definition is invalid.
@@ -152,19 +162,93 @@ impl TemporaryTables {
 }
 
 impl Catalog {
-    /// The stored table that a temporary one with this name hides.
-    pub fn hidden(&self, name: &str) -> Option<&Arc<Table>> {
-        let hidden = Some(&self.tables.hidden).filter(|hidden| !hidden.is_empty())?;
-        hidden.get(&*names::lower_case(name))
+    /// Whether a full name lies in the temporary schema. In GoogleSQL, a stored schema may have that
+    /// schema's name. The database then has no temporary tables.
+    pub fn is_temporary_name(&self, name: &str) -> bool {
+        name.split_once('.').is_some_and(|(schema, _)| schema.is_same_name(TEMPORARY))
+            && !self.objects.find(TEMPORARY).is_some_and(Object::is_schema)
     }
 
-    /// One of the stored tables that temporary ones hide.
-    pub fn any_hidden(&self) -> Option<&Arc<Table>> {
-        self.tables.hidden.values().next()
+    /// Whether the catalog has a temporary table, view or sequence.
+    pub fn has_temporary(&self) -> bool {
+        self.is_draft()
+            && (self.tables.by_id.range(TEMPORARY_IDS).next().is_some()
+                || self.objects.iter().any(|object| TEMPORARY_IDS.contains(&object.id)))
     }
 
-    /// Frees the name of a stored table for a temporary one.
-    pub(crate) fn hide(&mut self, name: &str) {
-        Arc::make_mut(&mut self.tables).hide(&names::lower_case(name));
+    /// Refuses a table or an object with one of these ids, if it is tied to something with another
+    /// lifetime, or needs a server although it is temporary.
+    pub(crate) fn check_lifetimes(&self, ids: &BTreeSet<u32>) -> Result<()> {
+        for id in ids {
+            if let Some(table) = self.by_id(*id) {
+                self.check_table_lifetime(table)?;
+            }
+            if let Some(object) = self.objects.by_id(*id) {
+                self.check_object_lifetime(object)?;
+            }
+        }
+        Ok(())
     }
+
+    fn check_table_lifetime(&self, table: &Table) -> Result<()> {
+        let definition = table.definition();
+        if table.is_temporary() != self.is_temporary_name(table.name()) {
+            return Err(in_wrong_schema(table.name()));
+        }
+        if table.links().any(|id| TEMPORARY_IDS.contains(&id) != table.is_temporary()) {
+            return Err(mixed_reference());
+        }
+        let refusal = |what: &str| Err(Error::unsupported(format!("{what} is not supported")));
+        let mut sequences = table.columns().iter().filter_map(|column| column.sequence);
+        if !table.is_temporary() {
+            if sequences.any(|id| TEMPORARY_IDS.contains(&id)) {
+                return refusal("a temporary sequence in a stored table");
+            }
+        } else if definition.deletion.is_some() {
+            return refusal("a row deletion policy in a temporary table");
+        } else if table.columns().iter().any(|column| column.commit_timestamp) {
+            return refusal("a commit timestamp in a temporary table");
+        } else if definition.materialized.is_some() {
+            return refusal("a temporary materialized view");
+        }
+        Ok(())
+    }
+
+    fn check_object_lifetime(&self, object: &Object) -> Result<()> {
+        let is_temporary = TEMPORARY_IDS.contains(&object.id);
+        if !object.is_unnamed() && is_temporary != self.is_temporary_name(&object.name) {
+            return Err(in_wrong_schema(&object.name));
+        }
+        if is_temporary {
+            if object.view().is_some() || object.sequence().is_some() {
+                return Ok(());
+            }
+            return Err(Error::unsupported(format!("{} cannot be temporary", object.described())));
+        }
+        let granted = object.role().into_iter().flat_map(|role| &role.grants).map(|grant| grant.on);
+        let watched = object.stream().into_iter().flat_map(|stream| &stream.tables);
+        let indexed = object.vector_index().map(|index| index.table);
+        let read = object.view().into_iter().flat_map(|view| view.uses.iter().copied());
+        let mut used = granted.chain(watched.map(|(table, _)| *table)).chain(indexed).chain(read);
+        if used.any(|id| TEMPORARY_IDS.contains(&id))
+            || self.sources(object).range(TEMPORARY_IDS).next().is_some()
+        {
+            let message = format!("{} cannot use a temporary table", object.described());
+            return Err(Error::unsupported(message));
+        }
+        Ok(())
+    }
+}
+
+fn in_wrong_schema(name: &str) -> Error {
+    Error::unsupported(format!(
+        "`{name}` is not supported: only temporary tables, views and sequences lie in `{TEMPORARY}`, \
+         and none can enter or leave it"
+    ))
+}
+
+/// The error for a foreign key or a parent with another lifetime than its table.
+pub(crate) fn mixed_reference() -> Error {
+    let message = "a reference between a temporary table and a longer-lived one is not supported";
+    Error::unsupported(message).with_state(SqlState::InvalidTableDefinition)
 }

@@ -134,11 +134,6 @@ impl Timeline {
         }
     }
 
-    /// See [`Catalog::hide`].
-    pub(crate) fn hide(&mut self, name: &str) {
-        self.entries.iter_mut().for_each(|entry| Arc::make_mut(entry).hide(name));
-    }
-
     pub(crate) fn pause(&self) -> Option<super::store::Pause> {
         self.stored.as_ref()?.head.pause
     }

@@ -312,8 +312,9 @@ impl Draft<'_> {
 /// The name under which a table has the constraint that a statement means.
 pub(super) fn stored_name(table: &Definition, written: &str) -> Option<String> {
     let dialect = table.dialect();
-    let qualified =
-        (dialect == Dialect::Postgres).then(|| super::postgres::in_schema_of(&table.name, written));
+    let is_in_schema =
+        dialect == Dialect::Postgres || crate::catalog::TEMPORARY_IDS.contains(&table.id);
+    let qualified = is_in_schema.then(|| super::postgres::in_schema_of(&table.name, written));
     let mut meanings = qualified.into_iter().chain([constraint_meant(table, written).to_owned()]);
     meanings.find(|meant| table.constraint_names().any(|own| dialect.same_name(own, meant)))
 }

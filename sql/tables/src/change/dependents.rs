@@ -59,8 +59,12 @@ impl Draft<'_> {
     /// even if a text has a feature that Meridian does not support.
     fn resolve_new(&mut self, mut object: Object, binder: &dyn Formulas) -> Result<()> {
         for outcome in self.outcomes() {
-            match binder.resolve(&self.catalog_after(outcome)?, &object) {
-                Ok(uses) => object.resolved = Some(uses.ids),
+            let catalog = self.catalog_after(outcome)?;
+            match binder.resolve(&catalog, &object) {
+                Ok(uses) => {
+                    object.resolved = Some(uses.ids);
+                    object.meanings = catalog.meanings_in(&object);
+                }
                 Err(error) if error.kind() == ErrorKind::Unsupported => {}
                 Err(error) => return Err(in_text(error)),
             }
@@ -169,7 +173,9 @@ impl Draft<'_> {
         let mut catalog = self.catalog.emptied();
         catalog.time_zone = self.time_zone().map(Arc::from);
         catalog.objects = self.all_objects().cloned().collect();
-        catalog.with_tables(tables)
+        let mut catalog = catalog.with_tables(tables)?;
+        catalog.draft.clone_from(&self.catalog.draft); // names may mean temporary tables
+        Ok(catalog)
     }
 
     /// Returns the start of the error for a statement that can break a view or a function.

@@ -8,7 +8,8 @@ use crate::catalog::formula::NoFormulas;
 use crate::catalog::options::change_options;
 use crate::catalog::store::Stored;
 use crate::catalog::{
-    Catalog, Definition, ElementKind, Index, Object, ObjectKind, Record, unknown_table,
+    Catalog, Definition, ElementKind, Index, Object, ObjectKind, Record, TEMPORARY_IDS,
+    unknown_table,
 };
 use crate::error::{Code, Error, Result};
 use crate::formula::Formulas;
@@ -401,6 +402,21 @@ impl<'c> Draft<'c> {
     /// Whether a table was created by this list of statements.
     pub(super) fn is_new(&self, id: u32) -> bool {
         (self.first_id..self.next_id).contains(&id)
+    }
+
+    /// Whether a table or an object is temporary. For a new one, its schema decides.
+    pub(crate) fn is_temporary(&self, id: u32) -> bool {
+        if !self.is_new(id) {
+            return TEMPORARY_IDS.contains(&id);
+        }
+        match (self.by_id(id), self.object_by_id(id)) {
+            (Some(table), _) => self.catalog.is_temporary_name(&table.name),
+            (_, Some(object)) => match object.owning_table().filter(|_| object.is_unnamed()) {
+                Some(owner) => self.is_temporary(owner),
+                None => self.catalog.is_temporary_name(&object.name),
+            },
+            (None, None) => false,
+        }
     }
 
     /// Returns the current definitions of all tables.

@@ -35,7 +35,10 @@ impl Draft<'_> {
         };
         let mut signature = format!("{stem}{kind}");
         loop {
-            let name = format!("{}{kind}_{}", cut(&stem), digits(&signature));
+            let mut name = format!("{}{kind}_{}", cut(&stem), digits(&signature));
+            if self.catalog.is_temporary_name(&table.name) {
+                name = super::postgres::in_schema_of(&table.name, &name);
+            }
             if !is_taken(&name) {
                 return name;
             }

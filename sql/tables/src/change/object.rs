@@ -206,10 +206,13 @@ impl Draft<'_> {
 
     /// Checks a name that may be qualified with a schema, such as `sales.leads`.
     pub(super) fn check_qualified(&self, what: &str, name: &str) -> Result<()> {
+        // Only a session has the temporary schema, so a batch lacks it.
+        let is_temporary = self.catalog.is_temporary_name(name)
+            && (self.is_transactional || self.catalog.is_draft());
         let Some((schema, name)) = name.split_once('.') else {
             return check_name_in(self.catalog.dialect, what, name);
         };
-        if !self.object(schema).is_some_and(Object::is_schema) {
+        if !is_temporary && !self.object(schema).is_some_and(Object::is_schema) {
             return Err(missing("schema", schema).with_hint("CREATE SCHEMA adds one"));
         }
         check_name_in(self.catalog.dialect, what, name)

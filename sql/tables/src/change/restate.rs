@@ -38,7 +38,10 @@ impl Draft<'_> {
             let mut texts =
                 binder.restate(&old, &new, &user).into_iter().map(|text| user.with_query(text));
             match texts.find(|view| is_kept(&new, view) && is_kept(&unfinished, view)) {
-                Some(view) => drop(self.objects.insert(view.id, Some(view))),
+                Some(view) => {
+                    let meanings = new.meanings_in(&view);
+                    self.objects.insert(view.id, Some(Object { meanings, ..view }));
+                }
                 None if binder.resolve(&new, &user).is_ok() => return Ok(Some(user.described())),
                 None => continue,
             }

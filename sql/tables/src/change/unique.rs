@@ -19,6 +19,8 @@ impl Draft<'_> {
             constraint_name(table, new.name.as_deref(), || self.unused_name(table, new))?;
         if table.dialect() == Dialect::Postgres {
             super::table::check_name_in(Dialect::Postgres, "unique constraint", &name)?;
+        }
+        if table.dialect() == Dialect::Postgres || self.catalog.is_temporary_name(&table.name) {
             name = in_schema_of(&table.name, &name);
         }
         self.check_free_beside(table, &name)?;
@@ -53,11 +55,21 @@ impl Draft<'_> {
         if table.dialect() == Dialect::Postgres {
             return self.free_name(&table.name, &new.columns, "key", &[table]);
         }
-        let stem = format!("{}_{}", table.name, new.columns.join("_")).replace('.', "_");
+        let is_temporary = self.catalog.is_temporary_name(&table.name);
+        let owner = table
+            .name
+            .split_once('.')
+            .filter(|_| is_temporary)
+            .map_or(&table.name[..], |(_, own)| own);
+        let stem = format!("{owner}_{}", new.columns.join("_")).replace('.', "_");
         let stem: String = stem.chars().take(NAME_CHARS_MAX - SUFFIX_CHARS).collect();
         let mut name = format!("{stem}_key");
         let mut number = 0;
-        while table.has_constraint(&name) || self.check_free_beside(table, &name).is_err() {
+        let is_taken = |name: &str| {
+            let full = if is_temporary { in_schema_of(&table.name, name) } else { name.to_owned() };
+            table.has_constraint(&full) || self.check_free_beside(table, &full).is_err()
+        };
+        while is_taken(&name) {
             number += 1;
             name = format!("{stem}_key{number}");
         }

@@ -1,6 +1,6 @@
 //! The table locks of DDL, in PostgreSQL's modes (G46).
 
-use crate::catalog::{Catalog, Definition, TEMPORARY_IDS, Table};
+use crate::catalog::{Catalog, Definition, Table};
 use crate::change::edit::TableEdit;
 use crate::change::{Change, Draft, TableChange};
 use crate::error::Result;
@@ -14,10 +14,12 @@ use std::sync::Arc;
 pub struct Survey {
     /// The existing tables to lock, by their ids.
     pub locks: BTreeMap<u32, (Arc<Table>, TableMode)>,
-    /// The ids of the tables that they change, also of new ones.
-    pub tables: BTreeSet<u32>,
     /// Whether they change anything.
     pub has_effect: bool,
+    /// Whether they change a temporary table, view or sequence.
+    pub has_temporary: bool,
+    /// Whether they change anything stored.
+    has_stored: bool,
 }
 
 impl Survey {
@@ -37,16 +39,23 @@ impl Survey {
             draft.apply_checked(change, formulas)?;
             self.add_locks(catalog, &draft, change);
             // A later change may fail only because this draft runs no jobs.
-            self.tables.extend(draft.touched());
+            for id in draft.objects_changed().chain(draft.touched()) {
+                self.note_change(draft.is_temporary(id));
+            }
         }
         self.has_effect |= !draft.is_empty() || draft.has_notes();
         Ok(())
     }
 
-    /// Whether they change temporary tables, and concern no others.
+    /// Notes a change of a temporary element, or of a stored one.
+    pub fn note_change(&mut self, is_temporary: bool) {
+        self.has_temporary |= is_temporary;
+        self.has_stored |= !is_temporary;
+    }
+
+    /// Whether they change something temporary, and concern nothing stored.
     pub fn has_only_temporary(&self) -> bool {
-        let is_temporary = |id| TEMPORARY_IDS.contains(id);
-        !self.tables.is_empty() && self.tables.iter().all(is_temporary) && self.locks.is_empty()
+        self.has_temporary && !self.has_stored && self.locks.is_empty()
     }
 
     /// Adds the lock on one table. A temporary one needs none.

@@ -17,7 +17,7 @@ use crate::catalog::counter::{Counters, counter_key};
 use crate::catalog::store::{Locked, Stored};
 use crate::catalog::timeline::Timeline;
 use crate::catalog::work::{Kind, pending};
-use crate::catalog::{Catalog, Definition, TEMPORARY_IDS, Table};
+use crate::catalog::{Catalog, Definition, OnCommit, TEMPORARY_IDS, Table, mixed_reference};
 use crate::change::{Change, Draft};
 use crate::error::{Error, Result, SqlState};
 use crate::jobs::{self, Job};
@@ -51,6 +51,8 @@ pub struct Migration {
     /// Whether the next changes concern only temporary tables.
     pub is_for_temporary: bool,
     next_temporary: Option<u32>,
+    /// The temporary tables that have an `ON COMMIT` clause, by their ids.
+    on_commit: BTreeMap<u32, OnCommit>,
     /// The strongest mode in which it has locked each table (G46).
     locked: BTreeMap<u32, TableMode>,
 }
@@ -87,6 +89,7 @@ impl Migration {
             has_schema_lock: true,
             is_for_temporary: false,
             next_temporary: None,
+            on_commit: BTreeMap::new(),
             locked,
         };
         migration.pin_draft();
@@ -129,6 +132,13 @@ impl Migration {
             draft.check_writable()?;
             let is_preparing = draft.only_prerequisites();
             let (touched, rewritten) = (draft.touched(), draft.rewritten.take());
+            if is_preparing
+                && self.is_for_temporary
+                && !touched.iter().all(|id| TEMPORARY_IDS.contains(id))
+            {
+                return Err(mixed_reference());
+            }
+            let changed = BTreeSet::from_iter(draft.objects_changed().chain(touched.clone()));
             if txn.has_arbiter() {
                 let mut survey = Survey::default();
                 survey.add_locks(self.base.timeline.last(), &draft, change);
@@ -142,6 +152,7 @@ impl Migration {
             self.lock_counters(txn, &changes).await?;
             self.follow_increments(&changes).await?;
             self.adopt(changes)?;
+            self.pin.catalog().check_lifetimes(&changed)?;
             if let Some((id, value)) = rewritten
                 && let Some(old) = before.by_id(id)
             {

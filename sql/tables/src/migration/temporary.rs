@@ -5,7 +5,7 @@
 
 use super::Migration;
 use crate::catalog::store::{self, Locked};
-use crate::catalog::{Catalog, Column, TEMPORARY_IDS, TemporaryTables};
+use crate::catalog::{Catalog, Column, OnCommit, TEMPORARY_IDS, TemporaryTables};
 use crate::error::{Error, Result};
 use crate::lease::{SchemaPin, changed};
 use std::collections::BTreeSet;
@@ -75,14 +75,14 @@ impl Migration {
             .filter_map(|id| Some((*id, Some(from.stored.objects.by_id(*id)?.clone()))));
         self.stored.objects = self.stored.objects.with(objects.collect());
         (self.changed, self.counters) = (from.changed.clone(), from.counters.clone());
-        self.next_temporary = from.next_temporary;
+        (self.next_temporary, self.on_commit) = (from.next_temporary, from.on_commit.clone());
         self.show_temporary(tables)
     }
 
     /// Adds the temporary tables that earlier transactions have left (G51).
     ///
     /// # Errors
-    /// `Unsupported` if one hides a stored table, and the transaction has the schema lock.
+    /// `Aborted` if they do not fit into the catalog.
     pub fn begin_with(&mut self, kept: &TemporaryTables) -> Result<()> {
         let records = kept.records(self.timeline.last());
         let tables = BTreeSet::from_iter(records.keys().copied());
@@ -90,6 +90,7 @@ impl Migration {
         self.stored.objects = self.stored.objects.with(kept.objects.clone());
         self.changed.extend(tables.iter().chain(kept.objects.keys()));
         (self.counters, self.next_temporary) = (kept.counters.clone(), kept.next_id);
+        self.on_commit = kept.on_commit.clone();
         self.show_temporary(tables)
     }
 
@@ -98,58 +99,53 @@ impl Migration {
         self.timeline =
             timeline.and_then(|of| of.check_valid().map(|()| of)).map_err(|_| changed())?;
         self.pin_draft();
-        self.check_hidden()
+        Ok(())
     }
 
-    /// Frees the name of a stored table for a temporary one.
-    ///
-    /// # Errors
-    /// `Unsupported` if the transaction has the schema lock.
-    pub fn hide(&mut self, name: &str) -> Result<()> {
-        self.timeline.hide(name);
-        self.pin_draft();
-        self.check_hidden()
+    /// Notes what each commit does to a new temporary table.
+    pub fn set_on_commit(&mut self, table: u32, clause: OnCommit) {
+        self.on_commit.insert(table, clause);
     }
 
-    /// Changes of the stored catalog find their tables by name.
-    fn check_hidden(&self) -> Result<()> {
-        let hidden = self.timeline.last().any_hidden().filter(|_| self.has_schema_lock);
-        let Some(name) = hidden.map(|table| table.name()) else { return Ok(()) };
-        Err(Error::unsupported(format!(
-            "the stored schema cannot change while a temporary table hides `{name}`"
-        ))
-        .with_hint("give the temporary table another name"))
+    /// The ids of the tables with `ON COMMIT DROP`.
+    pub fn dropped_on_commit(&self) -> Vec<u32> {
+        let dropped = self.on_commit.iter().filter(|(_, clause)| **clause == OnCommit::Drop);
+        dropped.map(|(id, _)| *id).collect()
     }
 
     /// The temporary tables that outlive the transaction.
     ///
     /// # Errors
-    /// `Unsupported` if they are tied to something with another lifetime.
-    pub fn lasting(&self, dropped: &[u32]) -> Result<TemporaryTables> {
-        let kept = TemporaryTables::of(self.pin.catalog(), self.next_temporary, dropped);
-        kept.check(self.pin.catalog()).map(|()| kept)
+    /// `Unsupported` if rows would stay, although the rows that they refer to are deleted.
+    pub fn lasting(&self) -> Result<TemporaryTables> {
+        let catalog = self.pin.catalog();
+        let is_emptied = |id: u32| self.on_commit.get(&id) == Some(&OnCommit::DeleteRows);
+        for table in self.changed.range(TEMPORARY_IDS).filter_map(|id| catalog.by_id(*id)) {
+            // An interleaved table shares the keys of its parent.
+            let parent = table.interleave().map(|link| link.parent);
+            if !is_emptied(table.id()) && table.links().any(is_emptied)
+                || parent.is_some_and(|parent| is_emptied(parent) != is_emptied(table.id()))
+            {
+                return Err(Error::unsupported(format!(
+                    "table `{}` must have the ON COMMIT clause of the table that it refers to",
+                    table.name()
+                )));
+            }
+        }
+        Ok(TemporaryTables::of(catalog, self.next_temporary, self.on_commit.clone()))
     }
 
-    /// Whether another catalog leaves the names of the temporary tables free, and has the types and the
-    /// sequences that they use.
+    /// Whether another catalog has the types and the sequences that the temporary tables use.
     fn fits_onto(&self, other: &Catalog) -> bool {
-        let own = self.timeline.last();
-        let is_free = |name: &str| {
-            (other.find(name).is_none() || own.hidden(name).is_some())
-                && other.objects.find(name).is_none()
-                && other.table_of_index(name).is_none()
-        };
+        let present = self.timeline.last();
         let is_kept = |id: u32| {
-            TEMPORARY_IDS.contains(&id) || own.objects.by_id(id) == other.objects.by_id(id)
+            TEMPORARY_IDS.contains(&id) || present.objects.by_id(id) == other.objects.by_id(id)
         };
-        self.changed.iter().filter_map(|id| own.by_id(*id)).all(|table| {
-            let used = |column: &Column| {
-                [column.sequence, column.declared.and_then(|of| Some(of.as_enum()?.id))]
-            };
-            is_free(table.name())
-                && table.indexes().iter().all(|index| is_free(index.name()))
-                && table.columns().iter().flat_map(used).flatten().all(is_kept)
-        })
+        let used = |column: &Column| {
+            [column.sequence, column.declared.and_then(|declared| Some(declared.as_enum()?.id))]
+        };
+        let tables = self.changed.iter().filter_map(|id| present.by_id(*id));
+        tables.flat_map(|table| table.columns()).flat_map(used).flatten().all(is_kept)
     }
 
     /// The id of the next element.

@@ -46,8 +46,7 @@ impl Binder<'_> {
                         binder.expanding(object, |binder| binder.view(&object.name, view))?;
                     binder.source_of(relation, Some(alias))
                 } else {
-                    let table =
-                        catalog.hidden(&of.table).map_or_else(|| catalog.table(&of.table), Ok)?;
+                    let table = catalog.table(&of.table)?;
                     let (scan, names) = binder.scan(table, alias);
                     binder.note_scan(&scan);
                     Source { rel: Rel::Scan(scan), names }

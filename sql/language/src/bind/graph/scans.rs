@@ -178,7 +178,7 @@ impl<'w> Walker<'w, '_> {
     fn has_index(&self, table: usize, name: &str) -> bool {
         let catalog = self.binder.environment.catalog;
         let own = &self.graph.declared[table].table;
-        let Some(table) = catalog.hidden(own).or_else(|| catalog.find(own)) else { return false };
+        let Some(table) = catalog.find(own) else { return false };
         let mut names = table.indexes().iter().filter_map(|index| index.name().rsplit('.').next());
         is_same(name, tables::read::BASE_TABLE)
             || names.any(|own| is_same(own, name))

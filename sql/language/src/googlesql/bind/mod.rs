@@ -44,8 +44,8 @@ impl Dialect for GoogleSql {
         Rules { has_visible_aliases: true, has_standard_groups: false, has_standard_tables: false }
     }
 
-    fn table_name(&self, _: &Binder<'_>, written: &str) -> Result<String> {
-        Ok(written.to_owned())
+    fn table_name(&self, binder: &Binder<'_>, written: &str) -> Result<String> {
+        Ok(binder.meant(written).into_owned())
     }
 
     fn imported(&self, value: Expr) -> Expr {

@@ -60,29 +60,37 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     create_table(parser, name, if_not_exists)
 }
 
-/// Parses `OR REPLACE TABLE …`, `TEMP TABLE …` or both. Returns `None` for other statements.
+/// Parses `OR REPLACE TABLE …`, or a temporary table or view. Returns `None` for other statements.
 fn creation(parser: &mut Parser<'_>) -> Result<Option<Creation>> {
     const FORMS: [(&str, bool, bool); 5] = [
-        ("TEMP TABLE", true, false),
-        ("TEMPORARY TABLE", true, false),
-        ("OR REPLACE TEMP TABLE", true, true),
-        ("OR REPLACE TEMPORARY TABLE", true, true),
-        ("OR REPLACE TABLE", false, true),
+        ("TEMP", true, false),
+        ("TEMPORARY", true, false),
+        ("OR REPLACE TEMP", true, true),
+        ("OR REPLACE TEMPORARY", true, true),
+        ("OR REPLACE", false, true),
     ];
-    let Some((_, is_temporary, replaces)) = FORMS.into_iter().find(|form| eat_all(parser, form.0))
-    else {
+    let mut eat_kind = |kind: &str, needs_temporary: bool| {
+        let mut forms = FORMS.into_iter().filter(|form| form.1 || !needs_temporary);
+        forms.find(|form| eat_all(parser, &format!("{} {kind}", form.0)))
+    };
+    let table = eat_kind("TABLE", false);
+    let Some((_, is_temporary, replaces)) = table.or_else(|| eat_kind("VIEW", true)) else {
         return Ok(None);
     };
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
-    let Name { text: name, position } = Name::parse(parser)?;
+    let Name { text: mut name, position } = Name::parse(parser)?;
     if if_not_exists && replaces {
         return Err(Error::syntax("OR REPLACE and IF NOT EXISTS exclude each other").at(position));
     }
-    if is_temporary && name.contains('.') {
-        return Err(Error::syntax("a temporary table has no schema").at(position));
+    if is_temporary {
+        name = crate::postgres::parse::temporary_name(&name)
+            .map_err(|_| Error::syntax("a temporary table has no schema").at(position))?;
     }
-    let plain = Box::new(create_table(parser, name.clone(), if_not_exists)?);
-    Ok(Some(Creation { name, plain, is_temporary, replaces }))
+    let plain = match table {
+        Some(_) => create_table(parser, name.clone(), if_not_exists)?,
+        None => object::named(parser, "VIEW", name.clone(), if_not_exists, replaces)?,
+    };
+    Ok(Some(Creation { name, plain: Box::new(plain), is_temporary, replaces }))
 }
 
 fn create_table(parser: &mut Parser<'_>, name: String, if_not_exists: bool) -> Result<Ast> {

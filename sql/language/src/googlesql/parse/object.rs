@@ -40,6 +40,17 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     };
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
+    named(parser, what, name, if_not_exists, or_replace).map(Some)
+}
+
+/// Parses what follows the name of a new view, sequence or schema.
+pub(super) fn named(
+    parser: &mut Parser<'_>,
+    what: &str,
+    name: String,
+    if_not_exists: bool,
+    or_replace: bool,
+) -> Result<Ast> {
     let mut extra = Clauses::default();
     let kind = match what {
         "VIEW" => view(parser, &mut extra)?,
@@ -51,7 +62,7 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         _ => NewObject::Schema,
     };
     let object = CreateObject { name, if_not_exists, or_replace, kind, clauses: extra };
-    Ok(Some(Change::CreateObject(object).into()))
+    Ok(Change::CreateObject(object).into())
 }
 
 fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {

@@ -49,7 +49,7 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
 
 const GRAPHS: &str =
     "write GRAPH name MATCH … RETURN …, or FROM GRAPH_TABLE(name MATCH … RETURN …)";
-const TEMPORARY: &str = "only a table can be temporary";
+const TEMPORARY: &str = "only a table or a view can be temporary";
 const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";
 const UPSERT: &str = "write INSERT OR UPDATE INTO …, or INSERT … ON CONFLICT (key) DO UPDATE SET …";

@@ -161,16 +161,10 @@ impl Dialect for Postgres {
         // A view of an earlier release names no schema. A newer table must not hide its own.
         let catalog = binder.environment.catalog;
         let own = binder.view.iter().find_map(|view| {
-            let mut found = view
-                .path
-                .chunks(1)
-                .filter_map(|schema| postgres::find_stored(catalog, written, schema));
-            found.find(|name| catalog.id_of(name).is_some_and(|id| view.uses.contains(&id)))
+            let mut names = crate::names::meanings(catalog, written, &view.path).into_iter();
+            names.find(|name| catalog.id_of(name).is_some_and(|id| view.uses.contains(&id)))
         });
         let path = binder.search_path();
-        let own = own.or_else(|| {
-            binder.means_stored(written).then(|| postgres::find_stored(catalog, written, path))?
-        });
         own.map_or_else(|| postgres::relation(catalog, written, path), Ok).or_else(|error| {
             postgres::sequence(catalog, written, path)
                 .map(|sequence| sequence.object.name.clone())

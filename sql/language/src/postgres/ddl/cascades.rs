@@ -9,10 +9,7 @@ impl Planner<'_> {
     /// Drops the defaults that use a sequence, or the foreign keys that need a unique index.
     pub(super) fn release(&mut self, name: &str) {
         let catalog = self.catalog;
-        if let Ok(id) =
-            crate::postgres::sequence(catalog, name, &[crate::postgres::PUBLIC.to_owned()])
-                .map(|of| of.object.id)
-        {
+        if let Ok(id) = crate::postgres::sequence_named(catalog, name).map(|of| of.object.id) {
             for table in catalog.tables() {
                 for column in table.columns().iter().filter(|column| column.sequence == Some(id)) {
                     self.alter_remaining(

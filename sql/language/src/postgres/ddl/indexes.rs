@@ -3,8 +3,8 @@
 use super::{Planner, altered, check_exact, differs_in_case};
 use crate::bind::indexes::depends_on_session;
 use crate::postgres::bind::over_columns;
+use crate::postgres::find;
 use crate::postgres::parse::TypeName;
-use crate::postgres::{PUBLIC, find};
 use scalar::{Type, Volatility};
 use tables::catalog::Column;
 use tables::catalog::Table;
@@ -77,7 +77,7 @@ impl Planner<'_> {
         index.table = self.existing(&index.table)?;
         let (table, name) =
             (self.catalog.table(&index.table)?, in_schema_of(&index.table, &index.name));
-        match find(self.catalog, &name, &[PUBLIC.to_owned()]) {
+        match find(self.catalog, &crate::postgres::texts::with_schema(&name), &[]) {
             None if self.catalog.table_of_index(&name).is_some() => return Err(differs_in_case()),
             Some(_) if index.if_not_exists => {
                 self.plan

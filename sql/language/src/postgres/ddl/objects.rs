@@ -69,7 +69,7 @@ impl<'p> Planner<'p> {
             .existing(written)
             .or_else(|_| sequence(self.catalog, written, self.path).map(|of| of.name));
         found.or_else(|error| {
-            meanings(written, self.path)
+            meanings(self.catalog, written, self.path)
                 .into_iter()
                 .find(|name| self.indexed(name).is_some())
                 .ok_or(error)

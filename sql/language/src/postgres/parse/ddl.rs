@@ -29,8 +29,8 @@ pub enum Ddl {
         /// The text of the query, for `CREATE MATERIALIZED VIEW`.
         materialized: Option<String>,
     },
-    /// The creation of a temporary table, and whether it has `ON COMMIT DROP`.
-    Temporary(Box<Ddl>, bool),
+    /// A creation with the word `TEMP` or the clause `ON COMMIT`. Its name has the temporary schema.
+    Temporary(Box<Ddl>, tables::catalog::OnCommit),
     Refresh {
         name: Name,
         has_data: bool,
@@ -172,8 +172,8 @@ impl Parser<'_> {
             self.eat_any("global local");
         }
         let is_temporary = self.eat_any("temp temporary");
-        if is_temporary && !(verb == "create" && self.is("table")) {
-            return Err(self.refusal("a temporary view or sequence"));
+        if is_temporary && !(verb == "create" && self.is_any("table view recursive sequence")) {
+            return Err(self.unexpected());
         }
         let is_unique = self.eat("unique");
         let is_recursive = self.eat("recursive");
@@ -277,6 +277,12 @@ impl Parser<'_> {
             _ => return Err(feature),
         };
         self.facts.tag = tag;
+        let ddl = match ddl {
+            Ddl::CreateView { .. } | Ddl::CreateSequence { .. } if is_temporary => {
+                super::tables::temporary(ddl, Default::default())?
+            }
+            ddl => ddl,
+        };
         Ok(command(Command::Ddl(ddl)))
     }
 

@@ -30,7 +30,8 @@ mod steps;
 mod tables;
 mod types;
 
-pub use self::tables::{PUBLIC, TEMPORARY, sequence_of};
+pub(crate) use self::tables::temporary_name;
+pub use self::tables::{PUBLIC, sequence_of};
 pub use command::{Command, Copy, CopyFormat, CopyOptions};
 pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
@@ -265,7 +266,7 @@ impl<'t> Parser<'t> {
                         materialized: None,
                     };
                     command(Command::Ddl(if is_temporary {
-                        tables::temporary(ddl, false)?
+                        tables::temporary(ddl, Default::default())?
                     } else {
                         ddl
                     }))

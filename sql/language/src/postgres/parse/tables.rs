@@ -8,6 +8,7 @@ use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments
 use std::ops::ControlFlow;
 use tables::catalog::clauses::{Action, Conduct, Deferral};
 use tables::catalog::{Numbering, OnDelete, Sequence};
+use tables::catalog::{OnCommit, TEMPORARY};
 use tables::change::edit::SequenceOption;
 use tables::change::{
     ColumnDefinition, CreateTable, Expression, Like, NewCheck, NewForeignKey, NewOptions, NewUnique,
@@ -96,49 +97,59 @@ pub fn sequence_of(expr: &Expr) -> Option<String> {
 
 /// The name of the schema that has none in the catalog.
 pub const PUBLIC: &str = "public";
-/// The schema in which statements find temporary tables.
-pub const TEMPORARY: &str = "pg_temp";
-
-/// Makes a new table temporary. Its name lies among those of `public`, whatever the search path.
-pub(super) fn temporary(mut creation: Ddl, drops: bool) -> Result<Ddl> {
-    if let Ddl::CreateTable(CreateTable { name, .. })
-    | Ddl::CreateTableAs { name: Name { text: name, .. }, .. } = &mut creation
-    {
-        *name = match name.split_once('.') {
-            None => format!("{PUBLIC}.{name}"),
-            Some((TEMPORARY | PUBLIC, short)) => format!("{PUBLIC}.{short}"),
-            Some(_) if drops => name.clone(),
-            Some(_) => {
-                return Err(SqlState::InvalidTableDefinition
-                    .error("cannot create temporary relation in non-temporary schema"));
-            }
-        };
+/// The name of a new table, view or sequence that is declared as temporary.
+pub(crate) fn temporary_name(written: &str) -> Result<String> {
+    match written.split_once('.') {
+        None => Ok(format!("{TEMPORARY}.{written}")),
+        Some((TEMPORARY, _)) => Ok(written.to_owned()),
+        Some(_) => Err(SqlState::InvalidTableDefinition
+            .error("cannot create temporary relation in non-temporary schema")),
     }
-    Ok(Ddl::Temporary(creation.into(), drops))
+}
+
+/// The name that a statement gives to its new table, view or sequence.
+fn created_name(creation: &mut Ddl) -> Option<&mut String> {
+    match creation {
+        Ddl::CreateTable(table) => Some(&mut table.name),
+        Ddl::CreateTableAs { name, .. }
+        | Ddl::CreateView { name, .. }
+        | Ddl::CreateSequence { name, .. } => Some(&mut name.text),
+        _ => None,
+    }
+}
+
+/// Makes a new table, view or sequence temporary.
+pub(super) fn temporary(mut creation: Ddl, on_commit: OnCommit) -> Result<Ddl> {
+    if let Some(name) = created_name(&mut creation) {
+        *name = temporary_name(name)?;
+    }
+    Ok(Ddl::Temporary(creation.into(), on_commit))
 }
 
 impl Parser<'_> {
     pub(super) fn create_table(&mut self, is_temporary: bool) -> Result<Ddl> {
-        match self.table_and_end()? {
-            (ddl, end) if is_temporary => temporary(ddl, end == Some(true)),
-            (ddl, None) => Ok(ddl),
-            _ => Err(SqlState::InvalidTableDefinition
-                .error("ON COMMIT can only be used on temporary tables")),
+        let (mut ddl, on_commit) = self.table_and_end()?;
+        let schema = created_name(&mut ddl).and_then(|name| Some(name.split_once('.')?.0));
+        if is_temporary || schema == Some(TEMPORARY) && on_commit.is_some() {
+            return temporary(ddl, on_commit.unwrap_or_default());
         }
+        if on_commit.is_some() {
+            return Err(SqlState::InvalidTableDefinition
+                .error("ON COMMIT can only be used on temporary tables"));
+        }
+        Ok(ddl)
     }
 
-    /// Parses `ON COMMIT`, and returns whether that drops the table.
-    fn drops_on_commit(&mut self) -> Result<Option<bool>> {
-        if self.eat("on commit preserve rows") {
-            return Ok(Some(false));
-        }
-        if self.is("on commit delete") {
-            return Err(self.refusal("ON COMMIT DELETE ROWS"));
-        }
-        Ok(self.eat("on commit drop").then_some(true))
+    fn on_commit(&mut self) -> Option<OnCommit> {
+        let clauses = [
+            ("on commit preserve rows", OnCommit::PreserveRows),
+            ("on commit delete rows", OnCommit::DeleteRows),
+            ("on commit drop", OnCommit::Drop),
+        ];
+        clauses.into_iter().find(|(words, _)| self.eat(words)).map(|(_, clause)| clause)
     }
 
-    fn table_and_end(&mut self) -> Result<(Ddl, Option<bool>)> {
+    fn table_and_end(&mut self) -> Result<(Ddl, Option<OnCommit>)> {
         let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
         if !self.is("(")
             || !matches!(self.word_at(1), ")" | "like") && matches!(self.word_at(2), "," | ")")
@@ -188,7 +199,7 @@ impl Parser<'_> {
             return Err(self.refusal("ON DELETE CASCADE without PARENT"));
         }
         table.deletion = self.clause("ttl", Self::time_to_live)?;
-        Ok((Ddl::CreateTable(table), self.drops_on_commit()?))
+        Ok((Ddl::CreateTable(table), self.on_commit()))
     }
 
     fn like(&mut self, position: usize) -> Result<Like> {
@@ -211,9 +222,13 @@ impl Parser<'_> {
         Ok(like)
     }
 
-    fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<(Ddl, Option<bool>)> {
+    fn create_table_as(
+        &mut self,
+        name: Name,
+        if_not_exists: bool,
+    ) -> Result<(Ddl, Option<OnCommit>)> {
         let columns = self.is("(").then(|| self.words()).transpose()?.unwrap_or_default();
-        let drops = self.drops_on_commit()?;
+        let on_commit = self.on_commit();
         self.refuse_any("of partition")
             .and_then(|()| self.storage_parameters())
             .and_then(|()| self.expect("as"))
@@ -228,7 +243,7 @@ impl Parser<'_> {
                 has_data: self.has_data(),
                 materialized: None,
             },
-            drops,
+            on_commit,
         ))
     }
 

@@ -74,6 +74,7 @@ impl From<Object> for Stored {
             mut name,
             kind,
             resolved,
+            meanings: _,
             spellings,
             ascends,
             counting,
@@ -158,7 +159,19 @@ impl From<Stored> for Object {
             }
             _ => name,
         };
-        Object { needs, id, name, kind, resolved, spellings, ascends, counting, comment, unknown }
+        Object {
+            needs,
+            id,
+            name,
+            kind,
+            resolved,
+            meanings: None,
+            spellings,
+            ascends,
+            counting,
+            comment,
+            unknown,
+        }
     }
 }
 

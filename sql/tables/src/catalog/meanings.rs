@@ -1,0 +1,91 @@
+//! Notices if a name in a temporary table or view has got another meaning (G51).
+//!
+//! Other sessions do not see such a table or view. So they cannot rewrite its rows or its text when
+//! they rename a column, or a label of an enum.
+
+use super::{Catalog, Object, Table};
+use crate::error::{Error, Result};
+use crate::postgres::Declared;
+
+/// The columns and enums that the text of a temporary view can name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Meanings {
+    /// The id of each column's table, its own id, and its name.
+    columns: Vec<(u32, u32, String)>,
+    enums: Vec<Declared>,
+}
+
+/// Whether an enum has all the labels of an earlier form, in their order.
+pub(super) fn has_grown(earlier: Declared, later: Declared) -> bool {
+    earlier.as_enum().zip(later.as_enum()).is_some_and(|(earlier, later)| {
+        let mut labels = later.labels.iter();
+        earlier.labels.iter().all(|label| labels.any(|kept| kept == label))
+    })
+}
+
+impl Catalog {
+    /// What the names of a view mean now, if the view is temporary.
+    pub(crate) fn meanings_in(&self, view: &Object) -> Option<Meanings> {
+        if !self.is_temporary_name(&view.name) {
+            return None;
+        }
+        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new() };
+        for id in self.sources(view) {
+            meanings.enums.extend(self.objects.by_id(id).and_then(Object::declared));
+            for column in self.by_id(id).into_iter().flat_map(|table| table.columns()) {
+                meanings.columns.push((id, column.id, column.name.clone()));
+                meanings
+                    .enums
+                    .extend(column.declared.filter(|declared| declared.as_enum().is_some()));
+            }
+        }
+        Some(meanings)
+    }
+
+    /// The present form of an enum.
+    pub(super) fn enum_now(&self, declared: Declared) -> Option<Declared> {
+        self.objects.by_id(declared.as_enum()?.id)?.declared()
+    }
+
+    /// Refuses a temporary view if the name of a column or of a label may mean another one by now.
+    ///
+    /// # Errors
+    /// `Schema`.
+    pub fn check_meanings(&self, view: &Object) -> Result<()> {
+        let Some(Meanings { columns, enums }) = &view.meanings else { return Ok(()) };
+        let is_replaced = |(table, id, name): &(u32, u32, String)| {
+            let named = self.by_id(*table).and_then(|table| table.definition().column_named(name));
+            named.is_some_and(|column| column.id != *id)
+        };
+        let is_renamed =
+            |old: &Declared| self.enum_now(*old).is_some_and(|now| !has_grown(*old, now));
+        if columns.iter().any(is_replaced) || enums.iter().any(is_renamed) {
+            let message =
+                format!("a column or a label was renamed after view `{}` was created", view.name);
+            return Err(Error::schema(message).with_hint("create the view again"));
+        }
+        Ok(())
+    }
+
+    /// Refuses a temporary table if another session has renamed a label of one of its enums, or has
+    /// dropped the enum. That session could not change the table's rows.
+    ///
+    /// # Errors
+    /// `Schema`.
+    pub fn check_enums(&self, table: &Table) -> Result<()> {
+        let columns = table.columns().iter().filter(|_| table.is_temporary());
+        for used in columns.filter_map(|column| column.declared?.as_enum()) {
+            let present = self.objects.by_id(used.id).and_then(Object::declared);
+            if present
+                .and_then(|present| present.as_enum())
+                .is_none_or(|present| present.labels != used.labels)
+            {
+                let message =
+                    format!("type `{}` has changed since `{}` was filled", used.name, table.name());
+                return Err(Error::schema(message)
+                    .with_hint("drop the temporary table, and create it again"));
+            }
+        }
+        Ok(())
+    }
+}
