@@ -44,8 +44,11 @@ fn far_apart(seed: u64) -> Result<Report, Violation> {
 fn every_planted_fault_is_caught() {
     for fault in sim::plants::of(Suite::Schema) {
         plant_fault(Some(fault));
-        let checker =
-            if fault == txn::plants::MOVE_REVIVES { "nothing_left" } else { "index_equals_table" };
+        let checker = match fault {
+            _ if fault == txn::plants::MOVE_REVIVES => "nothing_left",
+            _ if fault == tables::plants::READ_TABLE_NOT_RECORDED => "one_schema",
+            _ => "index_equals_table",
+        };
         catch(fault.name(), checker, |seed| run::one(Scenario::Schema, seed, Trace::Off));
     }
     plant_fault(Some(tables::plants::FAR_COMMIT_UNLOCKED));

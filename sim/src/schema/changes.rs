@@ -6,6 +6,7 @@ use crate::options::Options;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 use parking_lot::Mutex;
+use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use rand::RngExt;
 use std::collections::BTreeSet;
@@ -23,6 +24,8 @@ use truetime::Timestamp;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
 const TABLE: &str = "t";
+/// A table that no schema change touches. Every fourth seed has it.
+const SPARED: &str = "u";
 /// The maximum number of commits to check against the schema in force at their timestamps.
 const COMPARED_MAX: usize = 40;
 /// The number of past timestamps at which indexes are compared with the table.
@@ -45,6 +48,10 @@ impl Changes {
     }
 }
 
+fn has_spared(process: &Process) -> bool {
+    process.seed() % 4 == 3
+}
+
 fn column(name: &str, not_null: bool) -> ColumnDefinition {
     ColumnDefinition::new(name, Type::Int64, not_null)
 }
@@ -60,7 +67,9 @@ impl SchemaScenario for Changes {
                 ..CreateTable::default()
             };
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&[Change::CreateTable(table)]).await.map(drop)
+            let spared = CreateTable { name: SPARED.into(), ..table.clone() };
+            let tables = [table].into_iter().chain(has_spared(process).then_some(spared));
+            schema.apply(&Vec::from_iter(tables.map(Change::CreateTable))).await.map(drop)
         }
         .boxed()
     }
@@ -182,6 +191,9 @@ fn draw(rng: &mut SeededRng) -> Change {
 async fn write(mut process: Process, rows: u32, commits: Commits, notes: SharedNotes) {
     for _ in 0..process.options.operations {
         process.think().await;
+        if has_spared(&process) && process.rng.random_bool(0.4) {
+            write_spared(&mut process, rows, &commits).await;
+        }
         let changes =
             (0..process.rng.random_range(1..=3)).map(|_| mutation(&mut process.rng, rows));
         let changes: Vec<Mutation> = changes.collect();
@@ -195,6 +207,36 @@ async fn write(mut process: Process, rows: u32, commits: Commits, notes: SharedN
             commits.lock().push(commit);
             notes.lock().committed += 1;
         }
+    }
+}
+
+/// Writes the spared table in a slow transaction, which may read the other one first. Only then must a
+/// change of that table abort it (G31).
+async fn write_spared(process: &mut Process, rows: u32, commits: &Commits) {
+    let (id, reads) = (Value::Int64(process.number().into()), process.rng.random_bool(0.7));
+    let read = Value::Int64(process.rng.random_range(0..rows).into());
+    let pause = Duration::from_millis(process.rng.random_range(200..1_200));
+    let row = [Mutation::new(MutationKind::InsertOrUpdate, SPARED, &["id"], vec![id])];
+    let done = process.risk(|client, databases| async move {
+        let (_, schema) = databases.open(MAIN).await?;
+        // It has one attempt, because the pause can outlast the time limit for a silent client.
+        let (txn, pin) = (client.begin()?, schema.enter().await?);
+        let catalog = pin.catalog().clone();
+        if reads {
+            let key = catalog.table(TABLE)?.layout().encode(&[read])?;
+            txn.get_many(&[key], LockMode::Shared).await?;
+        }
+        let mut writer = Writer::new(&txn, &catalog);
+        writer.apply(&row).await?;
+        writer.finish().await?;
+        client.pause(pause).await;
+        pin.bind(&txn).await?;
+        Ok::<_, Error>((catalog, txn.commit().await?))
+    });
+    if let Some(Ok((catalog, receipt))) = done.await
+        && reads
+    {
+        commits.lock().push((receipt.timestamp, catalog));
     }
 }
 
@@ -343,7 +385,8 @@ async fn nothing_left(process: &Process) -> Result<()> {
     let catalog = schema.fresh_at(&snapshot).await?;
     let table = catalog.table(TABLE)?;
     let indexes = table.indexes().iter().map(|index| index.path().id());
-    let known: BTreeSet<u32> = indexes.chain([table.path().id()]).collect();
+    let tables = catalog.tables().map(|table| table.path().id());
+    let known: BTreeSet<u32> = indexes.chain(tables).collect();
     let all = KeyRange { start: Key::from_static(&[0, 0, 0, 1]), end: Key::new() };
     for row in snapshot.scan_all(&all).await? {
         let id = row.key.first_chunk().map_or(0, |id| u32::from_be_bytes(*id));

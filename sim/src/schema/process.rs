@@ -54,6 +54,11 @@ impl Process {
         self.number
     }
 
+    /// The seed of the run.
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
     /// Pauses between operations for a random time of up to `think_us`.
     pub async fn think(&mut self) {
         let pause_us = self.rng.random_range(0..=self.options.think_us);

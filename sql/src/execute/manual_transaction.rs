@@ -132,7 +132,9 @@ impl Transaction {
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
     pub async fn source(&self, table: &str, index: Option<&str>) -> Result<Source> {
         let catalog = self.enter().await?.catalog().clone();
-        retry_with_newer(self, catalog, |catalog| ready(source(&catalog, table, index))).await
+        let found =
+            retry_with_newer(self, catalog, |catalog| ready(source(&catalog, table, index)));
+        found.await.inspect(|(table, _)| self.txn.note_uses(&[table.id()]))
     }
 
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
@@ -189,7 +191,8 @@ impl Transaction {
     /// `UnknownTable`.
     pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
         let with_all = |catalog: Arc<Catalog>| {
-            let found = tables.iter().try_for_each(|name| catalog.table(name).map(drop));
+            let note = |table: &Arc<Table>| self.txn.note_uses(&[table.id()]);
+            let found = tables.iter().try_for_each(|name| catalog.table(name).map(note));
             ready(found.map(|()| catalog))
         };
         retry_with_newer(self, self.enter().await?.catalog().clone(), with_all).await

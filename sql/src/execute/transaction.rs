@@ -86,7 +86,7 @@ pub(super) struct Pins {
     pub has_defined: AtomicBool,
 }
 
-/// A pin in use, and its successor after the `TRUNCATE` of other tables (Z14).
+/// A pin in use, and its successor after a schema change that the transaction survives (G31).
 pub(super) struct Used {
     pub pin: SchemaPin,
     next: OnceLock<Box<Used>>,
@@ -123,7 +123,8 @@ impl Transaction {
         Box::pin(async move {
             let catalog = self.enter().await?.catalog().clone();
             retry_with_newer(self, catalog, |catalog| async move {
-                read(&catalog, &self.reader(LockMode::Shared), table, key).await
+                let row = read(&catalog, &self.reader(LockMode::Shared), table, key).await?;
+                self.pin().check_not_left(&catalog).map(|()| row)
             })
             .await
         })
@@ -139,7 +140,8 @@ impl Transaction {
             let catalog = self.enter().await?.catalog().clone();
             let reader = &self.reader(LockMode::Exclusive);
             retry_with_newer(self, catalog, |catalog| async move {
-                read_many(&catalog, reader, table, keys).await
+                let rows = read_many(&catalog, reader, table, keys).await?;
+                self.pin().check_not_left(&catalog).map(|()| rows)
             })
             .await
         })
@@ -197,6 +199,7 @@ impl Transaction {
             return Ok(false);
         }
         applied?;
+        self.pin().check_not_left(&catalog)?;
         undo.keep();
         Ok(true)
     }
@@ -221,7 +224,7 @@ impl Transaction {
     }
 
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
-    /// Any other transaction fails with `Aborted` if the schema has changed.
+    /// Any other transaction fails with `Aborted` if something that it has used has changed (G31).
     pub(super) async fn enter(&self) -> Result<&SchemaPin> {
         match &self.draft {
             None => self.enter_stored().await,
@@ -345,6 +348,7 @@ impl Transaction {
         }
         self.enter().await?;
         let catalog = if parsed.shows_schema {
+            self.txn.note_uses(&[tables::lease::WHOLE_SCHEMA]);
             self.as_old_as_rows(self.pin().newest().await?)?
         } else {
             self.pin().catalog().clone()
@@ -396,7 +400,7 @@ impl Transaction {
             return Box::pin(self.run_steps(context, parsed)).await;
         }
         if let Some(result) = read_statement(context, parsed, &self.request_tag).await {
-            return result;
+            return self.pin().check_not_left(catalog).and(result);
         }
         let Some(change) = parsed.explained_change() else {
             return self.change(Statement { parsed, catalog, params }, None).await;
@@ -439,6 +443,7 @@ impl Transaction {
         let counted = self.written.set(self.txn.bytes_in_memory());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
         self.count_change(statement, result.affected.unwrap_or(0), of_indexes)?;
+        self.pin().check_not_left(statement.catalog)?;
         undo.keep();
         Ok(result)
     }
@@ -747,6 +752,7 @@ pub(crate) async fn read(
 ) -> Result<Option<Row>> {
     let table: &Table = catalog.table(&meant(catalog, table))?;
     check_whole_rows(catalog, table)?;
+    reader.note_uses(&[table.id()]);
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
         Some(value) => Ok(table.decode(&key, &value)?),
@@ -763,6 +769,7 @@ async fn read_many(
 ) -> Result<Vec<Option<Row>>> {
     let table: &Table = catalog.table(&meant(catalog, table))?;
     check_whole_rows(catalog, table)?;
+    reader.note_uses(&[table.id()]);
     let encoded = keys.iter().map(|key| encode(table, key));
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
     let found = reader.get_many(&encoded).await?;

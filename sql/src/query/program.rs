@@ -35,6 +35,8 @@ pub(crate) struct Program {
     others: Option<Plans>,
     pub(crate) columns: Arc<[ResultColumn]>,
     pub(crate) privileges: Privileges,
+    /// See [`Bound::uses`].
+    uses: Vec<u32>,
     pub(crate) is_for_update: bool,
     /// See [`Bound::searches_unhinted`].
     pub(crate) searches_unhinted: bool,
@@ -83,7 +85,7 @@ impl StatementContext<'_> {
 
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
-        let Bound { mut tree, columns, privileges, is_for_update, searches_unhinted, system } =
+        let Bound { mut tree, columns, privileges, uses, is_for_update, searches_unhinted, system } =
             bound;
         let parameters = parameter_uses(&tree.rel);
         let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
@@ -96,6 +98,7 @@ impl Program {
             others,
             columns: columns.into(),
             privileges,
+            uses,
             is_for_update,
             searches_unhinted,
             parameters,
@@ -161,6 +164,9 @@ impl Program {
             && let Some(snapshot) =
                 txn.unwritten_snapshot().filter(|_| is_plain && !context.catalog.is_draft())
         {
+            if !txn.isolation().is_read_committed() {
+                txn.note_uses(&self.uses);
+            }
             context.reader = Reader::Snapshot(snapshot);
         }
         context
@@ -174,6 +180,7 @@ impl Program {
         now: i64,
     ) -> Result<Arc<Run>> {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
+        context.reader.note_uses(&self.uses);
         if let Some(table) =
             self.plan.tables().iter().find(|table| {
                 table.definition().materialized.is_some_and(|view| !view.is_populated)

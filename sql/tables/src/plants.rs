@@ -29,6 +29,8 @@ proto::faults! {
     Schema {
         /// After a `TRUNCATE`, the entries of indexes keep their old key ids.
         OLD_KEY_ID_WRITTEN "old-key-id-written" "Z14",
+        /// A transaction survives a change of a table that it has only read.
+        READ_TABLE_NOT_RECORDED "read-table-not-recorded" "G31",
         /// A sorted batch of new rows does not lock the range that it has found empty.
         RANGE_UNLOCKED "range-unlocked" "I3",
         /// An index fill writes entries that have changed since its snapshot.

@@ -64,6 +64,7 @@ mod statements;
 mod table_locks;
 mod token;
 mod trips;
+mod uses;
 mod verify;
 mod views;
 mod waits;

@@ -116,6 +116,8 @@ pub(super) struct State {
     pub asked: BTreeSet<GroupId>,
     /// The key ids of the root tables in which the attempt has locked or written keys (Z14).
     touched: BTreeSet<u32>,
+    /// The ids of the tables and objects that its statements rely on (G31).
+    pub uses: BTreeSet<u32>,
     /// The range moves that take effect with the commit, keyed by group (S3).
     pub handovers: BTreeMap<GroupId, Handover>,
     /// Whether the attempt may assume that keys have no rows.

@@ -17,7 +17,10 @@ impl Binder<'_> {
     /// Returns `None` if the schema has no function of this name.
     pub(crate) fn declared_call(&mut self, call: &ast::Function) -> Result<Option<Operand>> {
         let name = name_of(&call.name);
-        let Some(object) = self.environment.catalog.objects.find(&name) else { return Ok(None) };
+        let Some(object) = self.environment.catalog.objects.find(&name) else {
+            self.uses.insert(tables::lease::BUILT_IN_FUNCTIONS);
+            return Ok(None);
+        };
         let Some(Function { parameters, returns, body, .. }) = object.function() else {
             return Ok(None);
         };

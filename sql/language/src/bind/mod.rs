@@ -134,6 +134,8 @@ pub struct Bound {
     pub columns: Vec<ResultColumn>,
     /// What a session with a role must be allowed to read (B7).
     pub privileges: Privileges,
+    /// The ids of the tables and objects that the statement relies on, also through views (G31).
+    pub uses: Vec<u32>,
     /// Whether the statement has `FOR UPDATE`.
     pub is_for_update: bool,
     /// Whether it calls `SEARCH` or a relative, without the hint that allows that under locks.
@@ -203,6 +205,8 @@ pub(crate) struct Binder<'b> {
     /// Whether the statement calls `SEARCH` or a relative.
     pub(crate) searches: bool,
     privileges: Privileges,
+    /// See [`Bound::uses`].
+    uses: BTreeSet<u32>,
     system: Vec<[String; 2]>,
     /// The number of table references so far. `copies` counts those bound while `is_copy` was set.
     tables: usize,
@@ -368,6 +372,7 @@ impl<'b> Binder<'b> {
             row_locks: Vec::new(),
             searches: false,
             privileges: Privileges::default(),
+            uses: BTreeSet::new(),
             system: Vec::new(),
             tables: 0,
             copies: 0,
@@ -430,12 +435,13 @@ impl<'b> Binder<'b> {
         let mut tree =
             Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
         let searches_unhinted = self.searches && !self.environment.hints.allows_search;
-        let Binder { mut privileges, is_for_update, system, indexed_values, .. } = self;
+        let Binder { mut privileges, uses, is_for_update, system, indexed_values, .. } = self;
         privileges.keep(&engine::plan::needed(&tree));
         if !indexed_values.is_empty() {
             indexes::read_stored(&mut tree.rel, &indexed_values);
         }
-        Bound { tree, columns, privileges, is_for_update, searches_unhinted, system }
+        let uses = Vec::from_iter(uses);
+        Bound { tree, columns, privileges, uses, is_for_update, searches_unhinted, system }
     }
 
     /// How the current text compares names. Those of a GoogleSQL database match in any case (G2).

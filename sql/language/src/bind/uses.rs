@@ -88,7 +88,9 @@ impl Binder<'_> {
         self.recorder.as_deref_mut().filter(|_| self.expanded.len() == 1)
     }
 
+    /// Notes that the statement relies on a table or an object.
     pub(crate) fn note_id(&mut self, id: u32) {
+        self.uses.insert(id);
         if let Some(recorder) = self.recording() {
             recorder.uses.ids.insert(id);
         }

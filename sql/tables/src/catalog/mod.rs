@@ -218,22 +218,7 @@ impl Catalog {
     /// new table may be interleaved in such a table, or have a foreign key to it. The objects and
     /// the time zone must keep their meaning.
     pub fn extends(&self, earlier: &Catalog) -> bool {
-        self.extends_if(earlier, |old, new| {
-            old.definition().for_writers() == new.definition().for_writers()
-        })
-    }
-
-    /// `is_kept` judges the earlier and the later form of each changed table.
-    fn extends_if(
-        &self,
-        earlier: &Catalog,
-        mut is_kept: impl FnMut(&Table, &Table) -> bool,
-    ) -> bool {
-        let kept = |(id, old): (&u32, &Arc<Table>)| {
-            self.by_id(*id).is_some_and(|new| {
-                Arc::ptr_eq(old, new) || old.definition() == new.definition() || is_kept(old, new)
-            })
-        };
+        let kept = |old: &Arc<Table>| self.keeps_definition(old);
         let is_known = |id: u32| earlier.tables.by_id.contains_key(&id);
         let fits = |(id, table): (&u32, &Arc<Table>)| {
             is_known(*id) || !table.definition().related().any(is_known)
@@ -241,35 +226,23 @@ impl Catalog {
         self.is_dropped == earlier.is_dropped
             && self.time_zone == earlier.time_zone
             && self.objects.extend(&earlier.objects)
-            && earlier.tables.by_id.iter().all(kept)
+            && earlier.tables.by_id.values().all(kept)
             && self.tables.by_id.iter().all(fits)
     }
 
-    /// If this catalog [extends](Self::extends) an earlier one except for new key ids, returns the
-    /// ids that they replace (Z14).
-    pub(crate) fn replaced_keys(&self, earlier: &Catalog) -> Option<Vec<u32>> {
-        let mut replaced = Vec::new();
-        let is_kept = |old: &Table, new: &Table| {
-            let key_ids = old.definition().key_ids.clone();
-            if key_ids != new.definition().key_ids {
-                replaced.push(old.path().id());
-                replaced.extend(old.indexes().iter().map(|index| index.path().id()));
-            }
-            old.definition().for_writers()
-                == Definition { key_ids, ..new.definition().for_writers() }
-        };
-        self.extends_if(earlier, is_kept)
-            .then_some(replaced)
-            .filter(|replaced| !replaced.is_empty())
+    /// Whether a table of an earlier catalog is still read and written in the same way.
+    pub(crate) fn keeps_definition(&self, old: &Arc<Table>) -> bool {
+        self.by_id(old.id()).is_some_and(|new| {
+            Arc::ptr_eq(old, new)
+                || old.definition() == new.definition()
+                || old.definition().for_writers() == new.definition().for_writers()
+        })
     }
 
     /// Whether writes of a table that were right in an earlier catalog are right in this one (G31).
     pub(crate) fn keeps(&self, earlier: &Catalog, old: &Arc<Table>) -> bool {
-        self.by_id(old.id()).is_some_and(|new| {
-            (Arc::ptr_eq(old, new)
-                || old.definition().for_writers() == new.definition().for_writers())
-                && self.ties(new) == earlier.ties(old)
-        })
+        self.keeps_definition(old)
+            && self.by_id(old.id()).is_some_and(|new| self.ties(new) == earlier.ties(old))
     }
 
     /// All that the writer of a table uses of other tables: their rules about its rows, and the key

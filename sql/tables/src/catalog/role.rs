@@ -187,6 +187,12 @@ impl Rights {
         self.roles.iter().any(|own| own == role)
     }
 
+    /// Whether these rights allow all that `earlier` ones did.
+    pub(crate) fn cover(&self, earlier: &Rights) -> bool {
+        earlier.roles.iter().all(|role| self.includes(role))
+            && earlier.grants().all(|grant| self.grants().any(|kept| kept == grant))
+    }
+
     fn grants(&self) -> impl Iterator<Item = &Grant> {
         let roles = self.roles.iter().map(String::as_str).chain([PUBLIC]);
         roles.filter_map(|role| self.objects.role(role)).flat_map(|(_, role)| &role.grants)

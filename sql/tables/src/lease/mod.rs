@@ -41,12 +41,14 @@ mod renewal;
 mod running;
 mod schema_lease;
 mod snapshot;
+mod survival;
 
 pub use advisory::AdvisoryLocks;
 pub use change::{Made, Raise};
 pub(crate) use change::{remembered, start_of};
 pub use pin::SchemaPin;
 pub use snapshot::SnapshotSchema;
+pub use survival::{BUILT_IN_FUNCTIONS, WHOLE_SCHEMA};
 
 use crate::capture::Lanes;
 use crate::catalog::formula::Formulas;

@@ -1,12 +1,12 @@
 //! The schema that a statement or a transaction relies on.
 
+use super::survival::survives;
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::capture::{self, Author};
-use crate::catalog::{Catalog, Rights, Table, TemporaryTables, store};
+use crate::catalog::{Catalog, Rights, TemporaryTables, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
 use futures::future::BoxFuture;
-use proto::directory::STREAMS_TABLE;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,9 @@ const COMMIT_TIME: Duration = Duration::from_secs(10);
 /// Like `COMMIT_TIME`, for a commit larger than [`LONG_BYTES`].
 const LONG_COMMIT_TIME: Duration = Duration::from_secs(60);
 
+/// How many schema changes in a row a commit outlasts. An online change has several phases.
+const SUCCESSORS_MAX: usize = 8;
+
 /// The schema that a statement or a transaction relies on. Clones share it.
 #[derive(Clone)]
 pub struct SchemaPin {
@@ -29,15 +32,15 @@ pub struct SchemaPin {
     schema: Arc<Schema>,
     /// The session's role.
     role: Option<Arc<str>>,
-    /// The key ids of its earlier pins that are out of use. A result may still read them (Z14).
-    replaced: Vec<u32>,
+    /// Catalogs before this timestamp belong to an era that the transaction has left (G31).
+    left_before: Timestamp,
     /// The connection's temporary tables, and the catalog with them.
     temporary: Option<(Arc<TemporaryTables>, Arc<Catalog>)>,
 }
 
 impl SchemaPin {
     pub(super) fn new(catalog: Arc<Catalog>, era: Era, schema: Arc<Schema>) -> SchemaPin {
-        SchemaPin { catalog, era, schema, role: None, replaced: Vec::new(), temporary: None }
+        SchemaPin { catalog, era, schema, role: None, left_before: Timestamp::MIN, temporary: None }
     }
 
     /// Shows temporary tables too. Call it after [`for_role`](Self::for_role).
@@ -78,74 +81,64 @@ impl SchemaPin {
         }
     }
 
-    /// Like [`check`](Self::check). But if only other tables than those of the transaction have got
-    /// new key ids, returns the pin with which it continues (Z14). At the PostgreSQL port below
-    /// SERIALIZABLE, those tables may change in any way (G31). REPEATABLE READ keeps its pin (G46).
+    /// Like [`check`](Self::check). But if the transaction survives the changes so far (G31), returns the
+    /// pin with which it continues. One with a single snapshot keeps its pin, because the snapshot has
+    /// no rows under new key ids, and no entries in new indexes.
     ///
     /// # Errors
     /// The same as for `check`.
     pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
-        let keeps_pin = txn.isolation().keeps_first_catalog() && txn.snapshot_timestamp().is_some();
+        let keeps_pin =
+            || !txn.isolation().is_read_committed() && txn.snapshot_timestamp().is_some();
         match self.check().await {
             checked if self.catalog.is_draft() => checked.map(|()| None),
-            Ok(()) if keeps_pin => Ok(None),
-            Err(error) if keeps_pin => Box::pin(self.successor(txn, error)).await.map(|_| None),
-            // Its next check must know all tables that it may write.
-            Ok(())
-                if txn.isolation().locks_writes_at_once()
-                    && self.catalog.since < self.schema.last().since =>
-            {
+            // Its next check must know all tables that it may use.
+            Ok(()) if self.catalog.since < self.schema.last().since && !keeps_pin() => {
                 let next = Box::pin(self.successor(txn, changed())).await?;
                 Ok(Some(next).filter(|next| next.catalog.since > self.catalog.since))
             }
             Ok(()) => Ok(None),
-            Err(error) => Box::pin(self.successor(txn, error)).await.map(Some),
+            Err(error) => {
+                let next = Box::pin(self.successor(txn, error)).await?;
+                Ok((!keeps_pin()).then_some(next))
+            }
         }
     }
 
+    /// The pin of the current schema, if the transaction can continue with that. Otherwise `error`.
     async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
-        // A snapshot from before a `TRUNCATE` has no rows under the new keys.
-        let has_snapshot =
-            txn.snapshot_timestamp().is_some() && !txn.isolation().locks_writes_at_once();
-        if error.kind() != ErrorKind::Aborted || has_snapshot || self.catalog.is_draft() {
+        if error.kind() != ErrorKind::Aborted || self.catalog.is_draft() {
             return Err(error);
         }
         let Ok(next) = self.schema.enter().await else { return Err(error) };
-        let replaced = self.unused_keys(&next.catalog, txn).ok_or(error)?;
-        self.pass_on(SchemaPin { replaced, ..next })
-    }
-
-    /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
-    fn unused_keys(&self, later: &Catalog, txn: &ReadWrite) -> Option<Vec<u32>> {
-        if txn.isolation().locks_writes_at_once() {
-            // A lock protects the same rows as long as the table has its name and its keys.
-            let is_same = |old: &Table| {
-                later
-                    .by_id(old.id())
-                    .is_some_and(|new| (new.name(), new.range()) == (old.name(), old.range()))
-            };
-            let is_lost = |old: &Arc<Table>| {
-                !later.keeps(&self.catalog, old)
-                    && (txn.has_written_in(&old.range())
-                        || txn.has_locked(&old.range().start) && !is_same(old))
-            };
-            return (!self.catalog.tables().any(is_lost)).then(Vec::new);
+        let is_same_era = next.era == self.era;
+        if !is_same_era && !survives(txn, &self.catalog, &next.catalog) {
+            return Err(error);
         }
-        let replaced = [later.replaced_keys(&self.catalog)?, self.replaced.clone()].concat();
-        // A statement may have used a table that is newer than this pin. It may have changed in any way.
-        let paths = self.catalog.tables().flat_map(|table| {
-            table.indexes().iter().map(|index| index.path()).chain([table.path()])
-        });
-        let newer = paths.map(|path| path.id()).max()? + 1..STREAMS_TABLE;
-        (!txn.has_touched(|id| replaced.contains(id) || newer.contains(id))).then_some(replaced)
+        let left_before = if is_same_era || txn.isolation().locks_writes_at_once() {
+            self.left_before
+        } else {
+            next.catalog.since
+        };
+        self.pass_on(SchemaPin { left_before, ..next })
     }
 
-    /// Waits for announced key ids that would otherwise overtake the commit, and abort it.
-    async fn await_new_keys(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
+    /// Checks the catalog of a statement that has ended. Another statement of its transaction may have
+    /// followed a schema change meanwhile, without knowing all that this one uses.
+    ///
+    /// # Errors
+    /// `Aborted` if that has happened.
+    pub fn check_not_left(&self, used: &Catalog) -> Result<()> {
+        if used.since < self.left_before { Err(changed()) } else { Ok(()) }
+    }
+
+    /// Waits for an announced change that the transaction survives. It would otherwise overtake the
+    /// commit, and abort it.
+    async fn await_announced(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
         let (client, last) = (&self.schema.client, self.schema.last());
         let margin = self.schema.settings.lease.unwrap_or_default() / COMMIT_NEEDS;
         if (is_large || last.since <= plus(client.now()?.latest(), margin))
-            && self.unused_keys(&last, txn).is_some()
+            && survives(txn, &self.catalog, &last)
         {
             client.passed(last.since).await?;
             self.check().await?;
@@ -219,20 +212,23 @@ impl SchemaPin {
 
     async fn bind_now(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
         match self.bind_in_era(txn, is_large).await {
-            Err(error) => {
-                Box::pin(async {
-                    self.successor(txn, error).await?.bind_in_era(txn, is_large).await
-                })
-                .await
-            }
+            Err(error) => Box::pin(self.bind_later(txn, is_large, error)).await,
             bound => bound,
         }
     }
 
-    async fn bind_in_era(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
-        if !self.replaced.is_empty() && txn.has_touched(|id| self.replaced.contains(id)) {
-            return Err(changed());
+    /// Binds the commit to a later schema, after this one has failed with `error`.
+    async fn bind_later(&self, txn: &ReadWrite, is_large: bool, mut error: Error) -> Result<()> {
+        for _ in 0..SUCCESSORS_MAX {
+            match self.successor(txn, error).await?.bind_in_era(txn, is_large).await {
+                Err(next) => error = next,
+                bound => return bound,
+            }
         }
+        Err(error)
+    }
+
+    async fn bind_in_era(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
         let is_long = is_large || txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {
             None => {
@@ -244,7 +240,7 @@ impl SchemaPin {
             Some(lease) => self.bound(txn, lease).await?,
         };
         if before <= self.schema.known.load().timeline.last().since {
-            Box::pin(self.await_new_keys(txn, is_long)).await?;
+            Box::pin(self.await_announced(txn, is_long)).await?;
         }
         if !has_fault(plants::SCHEMA_BOUND_IGNORED) {
             txn.commit_before(before);

@@ -17,6 +17,13 @@ pub enum Reader {
 }
 
 impl Reader {
+    /// Notes that a read-write transaction relies on these tables or objects (G31).
+    pub fn note_uses(&self, ids: &[u32]) {
+        if let Reader::ReadWrite(txn, _) = self {
+            txn.note_uses(ids);
+        }
+    }
+
     /// Returns the values for `keys`, in the same order.
     ///
     /// # Errors
