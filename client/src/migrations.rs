@@ -209,19 +209,22 @@ impl Work<'_> {
         let is = |statement: &StatementText<'_>, kind: fn(&Parsed) -> bool| {
             self.database.parse(statement.sql).is_ok_and(|parsed| kind(&parsed))
         };
-        let changes =
-            self.statements[first..].iter().take_while(|of| is(of, Parsed::is_dml)).count();
+        let changes = self.statements[first..]
+            .iter()
+            .take_while(|of| is(of, |parsed| parsed.is_dml()))
+            .count();
         if changes > 0 {
             run(session, "BEGIN").await?;
         }
         let mut has_changes = false;
         for (statement, done) in self.statements[first..].iter().zip(first + 1..) {
-            if has_changes && is(statement, Parsed::is_commit) {
+            if has_changes && is(statement, |parsed| parsed.is_commit()) {
                 return self.commit(session, done).await;
             }
             let result = run(session, statement.sql).await;
             result.map_err(|error| in_script(error, statement, &self.migration.script))?;
-            has_changes |= is(statement, Parsed::is_dml) || is(statement, Parsed::changes_schema);
+            has_changes |= is(statement, |parsed| parsed.is_dml())
+                || is(statement, |parsed| parsed.changes_schema());
             if done == first + changes {
                 return self.commit(session, done).await;
             }

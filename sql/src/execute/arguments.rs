@@ -12,7 +12,7 @@ impl Parsed {
     /// # Errors
     /// A number has more digits than `NUMERIC` can hold.
     pub fn arguments<'p>(&self, params: &'p Params) -> Result<Cow<'p, Params>> {
-        if self.postgres.is_some() || !params.values().any(has_decimal) {
+        if self.is_postgres() || !params.values().any(has_decimal) {
             return Ok(Cow::Borrowed(params));
         }
         let mut params = params.clone();

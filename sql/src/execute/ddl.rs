@@ -5,6 +5,7 @@ use crate::parser::{
     Ast, DatabaseCommand, Keys, Name, PlacementCommand, SchemaCommand, SetOptions,
 };
 use crate::query::parsed::Parsed;
+use crate::query::statement::Statement;
 use language::googlesql::indexes::needs_catalog;
 use language::postgres::ddl::add_to;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ impl Ddl {
     }
 
     fn with(&self, ast: Ast) -> Ddl {
-        Ddl(Arc::new(Parsed::of(ast, self.0.text.clone())))
+        Ddl(Arc::new(Statement::new(ast, self.0.text.clone()).into()))
     }
 
     /// Separates the options of `ALTER DATABASE` that are part of the schema from the others.

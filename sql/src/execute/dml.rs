@@ -179,7 +179,7 @@ impl<'c> Change<'c> {
 
     /// Applies the database's options to values that will be stored in `columns`.
     fn fit(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
-        if self.parsed.postgres.is_some() {
+        if self.parsed.is_postgres() {
             return Ok(());
         }
         if self.engine.is_strict(self.catalog) {
@@ -217,8 +217,8 @@ impl<'c> Change<'c> {
             caller: self.caller,
             steps: self.steps,
             is_measured,
-            has_low_priority: self.parsed.has_low_priority,
-            secure_context: self.parsed.secure_context.as_ref(),
+            has_low_priority: self.parsed.run.has_low_priority,
+            secure_context: self.parsed.run.secure_context.as_ref(),
         }
     }
 
@@ -238,8 +238,8 @@ impl<'c> Change<'c> {
 
     /// Begins a search.
     async fn found(&self, search: &Program) -> Result<Found<'_>> {
-        let run = search.start(self.context(self.parsed.is_profiled), Vec::new()).await?;
-        if self.parsed.is_profiled {
+        let run = search.start(self.context(self.parsed.run.is_profiled), Vec::new()).await?;
+        if self.parsed.run.is_profiled {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }
         Found::begin(self, Box::pin(pages(run))).await
@@ -321,7 +321,7 @@ impl<'c> Change<'c> {
                 count += writer.insert(table, &columns, rows, insert.kind).await?;
             }
             let arrange = |written: Vec<Row>| {
-                if self.parsed.postgres.is_none() || places.is_empty() {
+                if !self.parsed.is_postgres() || places.is_empty() {
                     return written;
                 }
                 // Clients pair the returned rows with the given ones by their positions.
@@ -403,7 +403,7 @@ impl<'c> Change<'c> {
         while let Some(mut rows) = found.next(part_rows).await? {
             let partners = rows.iter_mut().filter(|_| joined > 0);
             let partners = Vec::from_iter(partners.map(|row| row.split_off(row.len() - joined)));
-            if rows.is_empty() && self.parsed.postgres.is_none() {
+            if rows.is_empty() && !self.parsed.is_postgres() {
                 self.check_constants(table, &set, &values, &search)?;
             }
             count += rows.len() as u64;

@@ -14,7 +14,7 @@ use tables::{Code, Error, ErrorKind, Type, Value};
 
 /// If an error has no position, adds the position of its subject.
 pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
-    if error.position().is_some() || parsed.postgres.is_some() {
+    if error.position().is_some() || parsed.is_postgres() {
         return error;
     }
     let sql = parsed.text();

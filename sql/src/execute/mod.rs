@@ -38,8 +38,8 @@ pub mod transaction;
 pub(crate) mod users;
 pub(crate) mod watch;
 
-pub use crate::query::parsed::StatementKind;
 pub use crate::query::result::{self, Command, ResultColumn, ResultSet};
+pub use crate::query::statement::StatementKind;
 pub use crate::query::{Params, params};
 pub use database::{Database, Options, SCHEMA_LEASE};
 pub use databases::Databases;

@@ -29,14 +29,12 @@ pub(super) fn infer(
     let params: Params =
         parsed.parameter_names().into_iter().map(|name| (name, Value::Null)).collect();
     let uses = |other_nulls| {
-        let parsed = parsed.declaring(Declared {
-            types: declared.to_vec(),
-            other_nulls,
-            ..Declared::default()
+        let parsed = parsed.with(|run| {
+            run.declare(Declared { types: declared.to_vec(), other_nulls, ..Declared::default() })
         });
         types_of_uses(Statement { parsed: &parsed, catalog, params: &params })
     };
-    if parsed.postgres.is_some() {
+    if parsed.is_postgres() {
         let found = uses(scalar::Type::String);
         let types = found.iter().flatten().map(|uses| Some(decided(uses).stored()));
         let types = types.chain(std::iter::repeat(None));

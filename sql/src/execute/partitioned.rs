@@ -65,7 +65,7 @@ enum Outcome {
 impl Database {
     /// Whether a statement changes keys. A later range could then find a row again.
     async fn moves_rows(&self, parsed: &Parsed) -> Result<bool> {
-        let (Ast::Dml(Dml::Update(update), _), Some(_)) = (parsed.statement(), &parsed.postgres)
+        let (Ast::Dml(Dml::Update(update), _), Some(_)) = (parsed.statement(), &parsed.facts)
         else {
             return Ok(false);
         };
@@ -195,7 +195,7 @@ impl Partitioned<'_> {
     }
 
     fn within(&self, range: &KeyRange) -> Parsed {
-        self.parsed.restricted((*range != KeyRange::all()).then(|| range.clone()))
+        self.parsed.with(|run| run.restrict((*range != KeyRange::all()).then(|| range.clone())))
     }
 
     /// Runs the statement on one range, in its own transaction.
@@ -246,8 +246,8 @@ impl Partitioned<'_> {
             caller: &self.database.caller,
             steps: &[],
             is_measured: false,
-            has_low_priority: parsed.has_low_priority,
-            secure_context: parsed.secure_context.as_ref(),
+            has_low_priority: parsed.run.has_low_priority,
+            secure_context: parsed.run.secure_context.as_ref(),
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

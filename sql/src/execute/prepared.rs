@@ -8,9 +8,10 @@ use super::session::Session;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::query::Params;
 use crate::query::engine::Grammar;
-use crate::query::parsed::{Parsed, StatementKind};
+use crate::query::parsed::Parsed;
 use crate::query::place::leave_connection;
 use crate::query::result::ResultSet;
+use crate::query::statement::StatementKind;
 use futures::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -149,7 +150,7 @@ impl Database {
             let leased = self.schema.enter().await.map(|leased| leased.catalog().clone()).ok();
             let leased = leased.filter(|_| self.temporary_tables().is_none());
             if let Some(types) =
-                leased.as_ref().and_then(|of| parsed.programs.inferred(of, declared))
+                leased.as_ref().and_then(|of| parsed.programs().inferred(of, declared))
             {
                 return types;
             }
@@ -157,7 +158,7 @@ impl Database {
             if let Some(catalog) = leased
                 && let (types, true) = parameters::infer(parsed, &catalog, declared)
             {
-                parsed.programs.keep_inferred(&catalog, declared, types.clone());
+                parsed.programs().keep_inferred(&catalog, declared, types.clone());
                 return types;
             }
             // The leased catalog may lack a table that another client has just created.

@@ -17,7 +17,7 @@ impl Database {
     /// # Errors
     /// The judge's verdict. The statement reports all other faults when it runs.
     pub async fn judge_definition(&self, parsed: &Parsed) -> Result<()> {
-        let Some(quotes) = &parsed.quotes else { return Ok(()) };
+        let Some(quotes) = parsed.run.quotes() else { return Ok(()) };
         let Some(change) = parsed.schema_change() else { return Ok(()) };
         let mut plan = Plan::new(self.catalog().await);
         if let Ok(catalog) =

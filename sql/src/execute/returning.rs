@@ -46,7 +46,7 @@ impl Returned {
         };
         let program = compile(statement, table, alias, clause, &others)?;
         let joined = others.iter().map(|(_, columns)| columns.len()).sum();
-        if statement.parsed.postgres.is_none()
+        if !statement.parsed.is_postgres()
             && program.columns.iter().any(|column| column.field.data_type == Type::Struct)
         {
             let error = Error::unsupported("a STRUCT cannot be returned as a column value");
@@ -162,8 +162,8 @@ pub(super) fn reads_others(
     clause: Option<&Returning>,
 ) -> bool {
     let parsed = statement.parsed;
-    let joins = parsed.postgres.is_some()
-        && parsed.clauses().is_some_and(|clauses| !clauses.from.is_empty());
+    let joins =
+        parsed.is_postgres() && parsed.clauses().is_some_and(|clauses| !clauses.from.is_empty());
     let is_unknown =
         |error: Error| matches!(error.kind(), ErrorKind::UnknownTable | ErrorKind::UnknownColumn);
     clause.filter(|_| joins).is_some_and(|clause| {

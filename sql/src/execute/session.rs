@@ -350,7 +350,8 @@ impl Session {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let is_varied = self.settings != Settings::default();
-            let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
+            let varied =
+                is_varied.then(|| Box::new(parsed.with(|run| run.plan_with(self.settings))));
             let parsed = varied.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })

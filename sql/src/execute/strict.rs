@@ -36,10 +36,10 @@ pub(super) fn check_change(parsed: &Parsed, plan: &Plan, formulas: &dyn Formulas
 
 /// Examines a schema change in PostgreSQL's dialect.
 pub(super) fn check_postgres(parsed: &Parsed, catalog: &Catalog) -> Result<()> {
-    let (Some(ddl), Some(postgres)) = (parsed.postgres_ddl(), &parsed.postgres) else {
+    let (Some(ddl), Some(facts)) = (parsed.postgres_ddl(), &parsed.facts) else {
         return Ok(());
     };
-    stack::parsing(|| language::postgres::strict::check_ddl(ddl, &postgres.facts, catalog))
+    stack::parsing(|| language::postgres::strict::check_ddl(ddl, facts, catalog))
 }
 
 #[doc(hidden)]
@@ -69,7 +69,7 @@ impl Databases {
 
     /// Examines the statements of a new database, up to the first that is invalid in both modes.
     pub fn check_strictly(&self, statements: &[Ddl]) -> Result<()> {
-        let is_postgres = statements.iter().any(|ddl| ddl.parsed().postgres.is_some());
+        let is_postgres = statements.iter().any(|ddl| ddl.parsed().is_postgres());
         let dialect = if is_postgres { Dialect::Postgres } else { Dialect::GoogleSql };
         let mut plan = Plan::new(Catalog::empty(dialect).into());
         for parsed in statements.iter().map(Ddl::parsed) {

@@ -392,9 +392,9 @@ impl Transaction {
             connection: parsed.connection(),
             caller: &self.caller,
             steps: &[],
-            is_measured: parsed.is_profiled,
-            has_low_priority: parsed.has_low_priority,
-            secure_context: parsed.secure_context.as_ref(),
+            is_measured: parsed.run.is_profiled,
+            has_low_priority: parsed.run.has_low_priority,
+            secure_context: parsed.run.secure_context.as_ref(),
         };
         if parsed.has_steps() {
             return Box::pin(self.run_steps(context, parsed)).await;
@@ -405,8 +405,10 @@ impl Transaction {
         let Some(change) = parsed.explained_change() else {
             return self.change(Statement { parsed, catalog, params }, None).await;
         };
-        let (change, waits) =
-            (change.measured(), explain::Waits::begin(&self.reader(LockMode::Shared)));
+        let (change, waits) = (
+            change.with(|run| run.is_profiled = true),
+            explain::Waits::begin(&self.reader(LockMode::Shared)),
+        );
         let result =
             Box::pin(self.change(Statement { parsed: &change, catalog, params }, None)).await?;
         let first = format!("{}, rows={}", heading(&change, catalog), result.affected.unwrap_or(0));
@@ -709,9 +711,9 @@ impl ReadOnlyTransaction {
             connection: parsed.connection(),
             caller: &self.caller,
             steps: &[],
-            is_measured: parsed.is_profiled,
-            has_low_priority: parsed.has_low_priority,
-            secure_context: parsed.secure_context.as_ref(),
+            is_measured: parsed.run.is_profiled,
+            has_low_priority: parsed.run.has_low_priority,
+            secure_context: parsed.run.secure_context.as_ref(),
         };
         match read_statement(context, parsed, &self.request_tag).await {
             Some(result) => result,
@@ -828,9 +830,11 @@ async fn run_query(
     }
     let active = begin(engine, catalog, parsed, context.is_locking(), tag);
     let mut cancelled = active.cancelled();
-    let result =
-        unless(&mut cancelled, Box::pin(program.query(context, parsed.estimates.as_ref(), active)))
-            .await?;
+    let result = unless(
+        &mut cancelled,
+        Box::pin(program.query(context, parsed.run.estimates.as_ref(), active)),
+    )
+    .await?;
     Ok(result.until(cancelled))
 }
 

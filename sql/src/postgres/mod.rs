@@ -277,7 +277,7 @@ impl Connection {
     fn parse(&mut self, text: &str, before: usize) -> Result<Arc<Parsed>> {
         let parsed = self.session.database().engine.parse(text, Dialect::Postgres);
         let parsed = parsed.inspect_err(|_| self.source = (text.into(), before))?;
-        if parsed.postgres.is_none() && parsed.needs_session() {
+        if !parsed.is_postgres() && parsed.needs_session() {
             return Err(Error::unsupported(
                 "this statement is not supported at the PostgreSQL port",
             ));

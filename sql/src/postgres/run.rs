@@ -10,8 +10,9 @@ use crate::execute::session::timeout::{Timer, within};
 use crate::parser::{Ast, DatabaseCommand, SchemaCommand, TransactionKind};
 use crate::query::NO_PARAMS;
 use crate::query::Params;
-use crate::query::parsed::{Parsed, StatementKind};
+use crate::query::parsed::Parsed;
 use crate::query::result::{self, ResultSet};
+use crate::query::statement::StatementKind;
 use language::postgres::parse::{Command, Copy, Ddl};
 use proto::locking::TableMode;
 use scalar::postgres::session::unknown_setting;
@@ -71,7 +72,7 @@ impl Rows {
 }
 
 fn tag_of(parsed: &Parsed) -> &'static str {
-    parsed.postgres.as_ref().map_or("", |postgres| postgres.facts.tag)
+    parsed.facts.as_ref().map_or("", |facts| facts.tag)
 }
 
 fn counted(tag: &str, count: u64) -> String {
@@ -284,7 +285,12 @@ impl Connection {
             Some(Box::new(self.attached(parsed).ok_or_else(foreign)?))
         };
         let parsed = attached.as_deref().unwrap_or(parsed);
-        let varied = self.varied.as_ref().map(|settings| Box::new(parsed.varied(**settings)));
+        let varied = self.varied.as_ref().map(|settings| {
+            Box::new(parsed.with(|run| {
+                run.plan_with(**settings);
+                run.is_profiled = true;
+            }))
+        });
         let parsed = varied.as_deref().unwrap_or(parsed);
         let writes = (parsed.is_dml() || parsed.needs_locks()).then(|| tag_of(parsed));
         // A locking query always gets a transaction (G47).
@@ -351,8 +357,7 @@ impl Connection {
                 })
             }
             Ast::Session(command) => {
-                let tag = if parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.chains)
-                {
+                let tag = if parsed.facts.as_ref().is_some_and(|facts| facts.chains) {
                     Box::pin(self.chain(command, call.client)).await?
                 } else {
                     Box::pin(self.control(command, call.is_last, call.client)).await?
@@ -404,7 +409,7 @@ impl Connection {
             self.leave_transaction().await?;
         }
         if let Ast::Database(DatabaseCommand::Drop { name, .. }) = parsed.statement()
-            && parsed.postgres.as_ref().is_some_and(|postgres| !postgres.facts.is_forced)
+            && parsed.facts.as_ref().is_some_and(|facts| !facts.is_forced)
         {
             self.session.check_access(parsed).await?;
             within(&call.timer, Box::pin(self.state.check_unused(&name.text))).await?;

@@ -8,7 +8,7 @@ use crate::execute::newer_catalogs::retry_with_newer;
 use crate::execute::parameters::{decided, types_of_uses};
 use crate::parser::Ast;
 use crate::query::parsed::Parsed;
-use crate::query::postgres::{Postgres, Scope};
+use crate::query::postgres::Scope;
 use crate::query::result::ResultSet;
 use crate::query::{NO_PARAMS, Params};
 use crate::system::postgres::{column_number, oid};
@@ -145,10 +145,12 @@ fn parameter_name(index: usize) -> String {
 /// Binds a query or a change. A parameter without a type gets the one that its place implies (G6).
 fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> Result<Statement> {
     let typed = |types: &mut dyn Iterator<Item = (String, Type)>| {
-        parsed.declaring(Declared {
-            exact: types.collect(),
-            other_nulls: Type::String,
-            ..Declared::default()
+        parsed.with(|run| {
+            run.declare(Declared {
+                exact: types.collect(),
+                other_nulls: Type::String,
+                ..Declared::default()
+            })
         })
     };
     let mut types = BTreeMap::from_iter(
@@ -196,7 +198,7 @@ fn by_first_uses(
     given: &[Option<Type>],
 ) -> Result<Statement> {
     let inferred = planned(parsed, catalog, given)?;
-    let texts = parsed.postgres.as_ref().map_or(&[][..], |postgres| &postgres.facts.texts);
+    let texts = parsed.facts.as_ref().map_or(&[][..], |facts| &facts.texts);
     let is_text = |index: usize, of: &Type| {
         given[index].is_none() && texts.contains(&(index + 1)) && of.element().is_none()
     };
@@ -224,17 +226,17 @@ impl Connection {
 
     /// Whether a statement has the present settings of the connection, as a prepared one mostly does.
     pub(super) fn is_attached(&self, parsed: &Parsed) -> bool {
-        parsed.postgres.as_ref().is_some_and(|postgres| Arc::ptr_eq(&postgres.scope, &self.scope()))
+        parsed.run.scope.as_ref().is_some_and(|scope| Arc::ptr_eq(scope, &self.scope()))
     }
 
     /// Returns the statement with the present settings of the connection.
     pub(super) fn attached(&self, parsed: &Parsed) -> Option<Parsed> {
-        let facts = parsed.postgres.as_ref()?.facts.clone();
-        Some(parsed.with_postgres(Postgres {
-            facts,
-            scope: self.scope(),
-            connection: Some(self.state.clone()),
-        }))
+        parsed.is_postgres().then(|| {
+            parsed.with(|run| {
+                run.scope = Some(self.scope());
+                run.connection = Some(self.state.clone());
+            })
+        })
     }
 
     /// Checks the columns of a change before it runs, because it must not commit with wrong ones.
@@ -290,8 +292,7 @@ impl Connection {
     ) -> Result<()> {
         let parsed = self.parse(text, 0)?;
         self.source = (parsed.text.clone(), 0);
-        let is_empty =
-            parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.tag.is_empty());
+        let is_empty = parsed.facts.as_ref().is_some_and(|facts| facts.tag.is_empty());
         if !is_empty {
             self.check_usable(&parsed)?;
         }
@@ -314,9 +315,7 @@ impl Connection {
         mut types: Vec<Option<Type>>,
     ) -> Result<Statement> {
         types.resize(
-            types
-                .len()
-                .max(parsed.postgres.as_ref().map_or(0, |postgres| postgres.facts.parameters)),
+            types.len().max(parsed.facts.as_ref().map_or(0, |facts| facts.parameters)),
             None,
         );
         let columns = match (parsed.statement(), parsed.command()) {

@@ -96,7 +96,7 @@ impl Engine {
                 Parsed::with_index_check(sql, checks_index)?
             }
         };
-        parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
+        parsed.run.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
         let parsed = Arc::new(parsed);
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
             self.parsed[grammar as usize].lock().insert(sql, parsed.clone());

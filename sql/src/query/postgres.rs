@@ -2,10 +2,11 @@
 
 use super::parsed::{Parsed, check_time_zone};
 use super::stack;
+use super::statement::Statement;
 use crate::execute::session::rules::{NativeRules, Rules};
 use crate::parser::{Ast, DatabaseCommand, Name, SchemaCommand, SessionCommand};
 use crate::postgres::State;
-use language::postgres::parse::{Command, Ddl, Facts, parse, parse_wide, with_backticks};
+use language::postgres::parse::{Command, Ddl, parse, parse_wide, with_backticks};
 use language::postgres::{Options, relation};
 use scalar::Zone;
 use std::borrow::Cow;
@@ -13,15 +14,6 @@ use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
 use tables::change::Change;
-
-/// What a statement in this dialect has besides its tree.
-#[derive(Clone)]
-pub(crate) struct Postgres {
-    pub(crate) facts: Facts,
-    pub(crate) scope: Arc<Scope>,
-    /// `None` for a statement that does not come through the PostgreSQL port.
-    pub(crate) connection: Option<Arc<State>>,
-}
 
 /// The settings on which a plan depends.
 #[derive(Debug, Default)]
@@ -56,11 +48,9 @@ impl Parsed {
             check_time_zone(&ast)?;
             let scope =
                 Scope { options: Options { has_wide_integers, ..Options::default() }, zone: None };
-            Ok(Parsed::of_postgres(
-                ast,
-                sql,
-                Postgres { facts, scope: scope.into(), connection: None },
-            ))
+            let mut parsed = Parsed::from(Statement::in_postgres(ast, sql, facts));
+            parsed.run.scope = Some(scope.into());
+            Ok(parsed)
         });
         if parsed.as_ref().is_ok_and(|parsed| !matches!(parsed.command(), Some(Command::Show(_)))) {
             return parsed;
@@ -83,11 +73,16 @@ impl Parsed {
 
     /// Parses a statement that runs with the settings and the connection of this one.
     pub(crate) fn beside(&self, sql: &str) -> Result<Parsed> {
-        let parsed = Parsed::in_postgres(sql)?;
-        let (Some(own), Some(new)) = (&self.postgres, &parsed.postgres) else { return Ok(parsed) };
-        Ok(parsed.with_postgres(Postgres { facts: new.facts.clone(), ..own.clone() }))
+        let mut parsed = Parsed::in_postgres(sql)?;
+        if self.is_postgres() && parsed.is_postgres() {
+            parsed.run.scope.clone_from(&self.run.scope);
+            parsed.run.connection.clone_from(&self.run.connection);
+        }
+        Ok(parsed)
     }
+}
 
+impl Statement {
     /// Whether the statement is DDL that a transaction can have.
     pub fn changes_schema(&self) -> bool {
         match self.statement() {
@@ -107,7 +102,7 @@ impl Parsed {
     }
 
     pub(crate) fn is_concurrent(&self) -> bool {
-        self.postgres.as_ref().is_some_and(|postgres| postgres.facts.is_concurrent)
+        self.facts.as_ref().is_some_and(|facts| facts.is_concurrent)
     }
 
     fn administers(&self) -> bool {
@@ -152,37 +147,42 @@ impl Parsed {
     /// Whether the statement is a query that needs a read-write transaction.
     pub(crate) fn needs_locks(&self) -> bool {
         matches!(self.statement(), Ast::Query(_))
-            && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.needs_locks)
+            && self.facts.as_ref().is_some_and(|facts| facts.needs_locks)
     }
 
     /// Whether the statement is a query with a clause such as `FOR UPDATE`.
     pub(crate) fn locks_rows(&self) -> bool {
-        !self.is_dml() && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.locks_rows)
+        !self.is_dml() && self.facts.as_ref().is_some_and(|facts| facts.locks_rows)
     }
 
     /// Whether the statement has changes of rows inside `WITH`.
     pub(crate) fn has_steps(&self) -> bool {
-        self.postgres.as_ref().is_some_and(|postgres| !postgres.facts.steps.is_empty())
+        self.facts.as_ref().is_some_and(|facts| !facts.steps.is_empty())
     }
 
     /// Whether the statement has a name that only `pg_catalog` has.
     pub(crate) fn has_system_name(&self) -> bool {
-        self.postgres.as_ref().is_some_and(|postgres| postgres.facts.is_of_driver)
+        self.facts.as_ref().is_some_and(|facts| facts.is_of_driver)
     }
+}
 
+impl Parsed {
     /// Returns the parts of `WITH` that run before the statement, with their names (G7).
     pub(crate) fn steps(&self) -> Vec<(&str, Parsed)> {
-        let steps = self.postgres.iter().flat_map(|postgres| &postgres.facts.steps[..]);
+        let steps = self.facts.iter().flat_map(|facts| &facts.steps[..]);
         let parsed = |statement: &Ast| {
-            let mut step = self.with_tree(stack::for_text(self.text.len(), || statement.clone()));
-            step.postgres.iter_mut().for_each(|postgres| postgres.facts.steps = Arc::default());
-            step
+            let tree = stack::for_text(self.text.len(), || statement.clone());
+            let mut step = Statement::with_tree(self, tree);
+            if let Some(facts) = &mut step.facts {
+                facts.steps = Arc::default();
+            }
+            self.for_part(step)
         };
         steps.map(|step| (&step.name[..], parsed(&step.statement))).collect()
     }
 
     pub(crate) fn connection(&self) -> Option<&Arc<State>> {
-        self.postgres.as_ref()?.connection.as_ref()
+        self.run.connection.as_ref()
     }
 
     /// The rules of the interface through which the statement has come.
@@ -192,17 +192,17 @@ impl Parsed {
 
     /// The time zone of the statement's connection.
     pub(crate) fn zone(&self) -> Option<&Zone> {
-        self.postgres.as_ref()?.scope.zone.as_ref()
+        self.run.scope.as_ref()?.zone.as_ref()
     }
 
     /// The schemas in which the statement looks for names.
     pub(crate) fn search_path(&self) -> &[String] {
-        self.postgres.as_ref().map_or(&[], |postgres| &postgres.scope.options.search_path)
+        self.run.scope.as_ref().map_or(&[], |scope| &scope.options.search_path)
     }
 
     /// The name that the catalog has for a table of the statement.
     pub(crate) fn table_name<'n>(&self, catalog: &Catalog, name: &'n Name) -> Result<Cow<'n, str>> {
-        if self.postgres.is_none() {
+        if !self.is_postgres() {
             return Ok(language::names::meant(catalog, &name.text));
         }
         let found = relation(catalog, &name.text, self.search_path());

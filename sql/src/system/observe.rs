@@ -84,8 +84,7 @@ impl Database {
                 inferred.map(|(name, of)| Field::new(&name, of.unwrap_or(Type::Int64))).collect();
             let value = |field: &Field| (field.name.clone(), example_value(field.data_type));
             let params: Params = fields.iter().map(value).collect();
-            let mut explained = parsed.typed(&fields, &params).explained()?;
-            explained.text = "EXPLAIN …".into();
+            let explained = parsed.typed(&fields, &params).explained()?.shown_as("EXPLAIN …");
             self.new_session().run_parsed(&explained, &params).await?.collect().await
         })
     }

@@ -146,8 +146,7 @@ impl Execution {
         let locking = activity.slow.get().and(txn).map(|txn| (txn.clone(), txn.time_for_locks()));
         let activity = activity.clone();
         let text = parsed.text.clone();
-        let dialect =
-            if parsed.postgres.is_some() { Dialect::Postgres } else { Dialect::GoogleSql };
+        let dialect = if parsed.is_postgres() { Dialect::Postgres } else { Dialect::GoogleSql };
         let time = Duration::ZERO;
         let since = Some(Instant::now());
         let rows = 0;

@@ -107,7 +107,7 @@ async fn the_estimates_of_a_result_give_its_order_again_after_a_new_sample() {
     );
     for mut session in [session, restarted(&database).await] {
         assert_eq!(
-            run(&mut session, &parsed.with_estimates(&estimates)).await,
+            run(&mut session, &parsed.with(|run| run.estimates = Some(estimates[..].into()))).await,
             (estimates.clone(), first.clone())
         );
     }

@@ -112,7 +112,7 @@ async fn run(
         leave_connection().await; // these are planned again
     }
     if partition.is_some() {
-        statement.parsed = Arc::new(statement.parsed.restricted(partition));
+        statement.parsed = Arc::new(statement.parsed.with(|run| run.restrict(partition)));
     }
     if statement.mode == QueryMode::Plan {
         let chosen = choose(gateway, &session, request.transaction, None).await?;
@@ -198,11 +198,12 @@ impl Statement {
         let mut statement =
             Statement::prepare(session, sql, params.as_ref(), param_types, is_plan, caller).await?;
         if mode == QueryMode::Profile {
-            statement.parsed = Arc::new(statement.parsed.measured());
+            statement.parsed = Arc::new(statement.parsed.with(|run| run.is_profiled = true));
         }
         if resume.is_some() {
             let (_, estimates) = results::split_token(&request.resume_token);
-            statement.parsed = Arc::new(statement.parsed.with_estimates(estimates));
+            statement.parsed =
+                Arc::new(statement.parsed.with(|run| run.estimates = Some(estimates[..].into())));
         }
         let tags = Tags::of_statements(request.request_options.as_ref())?;
         statement.parsed = tags.equipped(statement.parsed);
@@ -254,7 +255,7 @@ impl Statement {
             for (name, of) in &known {
                 params.insert(name.clone(), example_value(of.unwrap_or(sql::Type::Int64)));
             }
-            parsed = Arc::new(parsed.with_examples(known.into_keys().collect()));
+            parsed = Arc::new(parsed.with(|run| run.examples = known.into_keys().collect()));
         }
         let protos = protos::selected(&parsed, declared);
         let parsed = parsed.typed(&types, &params);

@@ -50,11 +50,14 @@ impl Tags {
     }
 
     /// Gives a statement the priority and the secure context of the request.
-    pub fn equipped(&self, mut parsed: Arc<Parsed>) -> Arc<Parsed> {
-        if let Some(values) = &self.secure_context {
-            parsed = Arc::new(parsed.with_secure_context(values.clone()));
+    pub fn equipped(&self, parsed: Arc<Parsed>) -> Arc<Parsed> {
+        if self.secure_context.is_none() && !self.has_low_priority {
+            return parsed;
         }
-        if self.has_low_priority { Arc::new(parsed.with_low_priority()) } else { parsed }
+        Arc::new(parsed.with(|run| {
+            run.secure_context.clone_from(&self.secure_context);
+            run.has_low_priority = self.has_low_priority;
+        }))
     }
 
     /// Tags a read-write transaction, and the statements that run through the returned value.

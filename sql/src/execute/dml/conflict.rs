@@ -312,7 +312,7 @@ fn compile(
         name: Some(EXCLUDED),
         columns,
         table: None,
-        needs_name: change.parsed.postgres.is_none(),
+        needs_name: !change.parsed.is_postgres(),
     };
     let given = [stored, excluded];
     change.parsed.program(part, change.catalog, change.params, |environment| {

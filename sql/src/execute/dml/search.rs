@@ -49,7 +49,7 @@ impl<'s> Statement<'s> {
         if insert.replaces {
             check_replaced(table, &columns)?;
         }
-        if self.parsed.postgres.is_none() {
+        if !self.parsed.is_postgres() {
             return Ok(columns);
         }
         if insert.columns.is_none() {
@@ -115,7 +115,7 @@ impl<'s> Statement<'s> {
         assigned: &Assigned<'_>,
     ) -> Result<Arc<Program>> {
         let mut changes = table.columns_at(assigned.set.iter().chain(&assigned.reset).copied());
-        if self.parsed.postgres.as_ref().is_some_and(|of| of.scope.options.is_of_port) {
+        if self.parsed.run.scope.as_ref().is_some_and(|scope| scope.options.is_of_port) {
             changes = table.columns_to_update(changes);
         }
         let target = self.target(table, update.alias.as_deref(), &update.filter);
@@ -187,7 +187,7 @@ impl<'s> Statement<'s> {
             alias,
             filter,
             clauses: self.parsed.clauses(),
-            within: self.parsed.within.as_ref(),
+            within: self.parsed.run.within(),
             changes: Columns::ALL,
             returns_others: false,
         }

@@ -47,7 +47,7 @@ impl Session {
         if *if_not_exists && catalog.find(name).is_some() {
             return Ok(ResultSet::done(Command::CreateTable));
         }
-        if parsed.postgres.is_some() && catalog.find(name).is_some() {
+        if parsed.is_postgres() && catalog.find(name).is_some() {
             return Err(Error::duplicate_name("table", name));
         }
         let query = parsed.part(&Ast::Query(statement.query.clone()));
@@ -143,7 +143,7 @@ pub(crate) fn for_rows(
 ) -> Result<CreateTable> {
     let mut table = CreateTable { if_not_exists: false, ..statement.table.clone() };
     table.columns.extend(match &rows.bound {
-        Some(bound) if parsed.postgres.is_some() => declared_columns(bound, names)?,
+        Some(bound) if parsed.is_postgres() => declared_columns(bound, names)?,
         _ => columns(rows)?,
     });
     Ok(table)

@@ -49,7 +49,7 @@ impl Session {
                         .error(format!("database \"{name}\" already exists")));
                 }
                 let has_ascii_letters =
-                    parsed.postgres.as_ref().is_some_and(|own| own.facts.has_ascii_letters);
+                    parsed.facts.as_ref().is_some_and(|facts| facts.has_ascii_letters);
                 let locale = has_ascii_letters.then(|| ddl::setting(ALL_LETTERS.0, None));
                 databases.create_postgres_with(name, locale.as_slice()).await?;
                 let at = self.database.client.now()?.latest();
