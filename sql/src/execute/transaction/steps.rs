@@ -1,7 +1,8 @@
 //! Runs a statement that has changes of rows inside `WITH`. All its parts read the state before the
 //! statement, and take effect together (G7).
 
-use super::{Transaction, Undo, run_query};
+use super::queries::run_query;
+use super::{Transaction, Undo};
 use crate::execute::dml::search::Statement;
 use crate::query::parsed::Parsed;
 use crate::query::program::StatementContext;
