@@ -30,18 +30,6 @@ use std::collections::BTreeSet;
 use truetime::SeededRng;
 use truetime::providers::Drift;
 
-/// The kinds of faults that recur at random intervals.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
-    Crash,
-    Cut,
-    Pause,
-    SlowDisk,
-    ClockStep,
-    ClockLoss,
-    Closing,
-}
-
 /// Damage to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
@@ -115,27 +103,28 @@ impl World {
         self.faults.injecting = true;
         self.network.resume_faults();
         self.queue.retain(|_, action| !matches!(action, Action::Fault(_)));
-        for kind in [Kind::Crash, Kind::Cut, Kind::Pause, Kind::SlowDisk, Kind::ClockStep] {
+        for kind in [Fault::Crash, Fault::Cut, Fault::Pause, Fault::SlowDisk, Fault::ClockStep] {
             self.schedule_fault(kind);
         }
-        self.schedule_fault(Kind::ClockLoss);
-        self.schedule_fault(Kind::Closing);
+        self.schedule_fault(Fault::ClockLoss);
+        self.schedule_fault(Fault::Closing);
     }
 
-    fn schedule_fault(&mut self, kind: Kind) {
+    fn schedule_fault(&mut self, kind: Fault) {
         let mean = match kind {
-            Kind::Crash => self.options.crash_every_us,
-            Kind::Cut => self.options.cut_every_us,
-            Kind::Pause => self.options.pause_every_us,
-            Kind::SlowDisk => self.options.slow_disk_every_us,
-            Kind::ClockStep => self.options.clock_step_every_us,
-            Kind::ClockLoss => self.options.clock_loss_every_us,
-            Kind::Closing => self.options.close_every_us,
+            Fault::Crash => self.options.crash_every_us,
+            Fault::Cut => self.options.cut_every_us,
+            Fault::Pause => self.options.pause_every_us,
+            Fault::SlowDisk => self.options.slow_disk_every_us,
+            Fault::ClockStep => self.options.clock_step_every_us,
+            Fault::ClockLoss => self.options.clock_loss_every_us,
+            Fault::Closing => self.options.close_every_us,
+            _ => unreachable!("{kind:?} does not recur"),
         };
         if mean > 0 && self.faults.injecting {
             let rng = match kind {
-                Kind::ClockLoss => &mut self.faults.clocks,
-                Kind::Closing => &mut self.faults.closings,
+                Fault::ClockLoss => &mut self.faults.clocks,
+                Fault::Closing => &mut self.faults.closings,
                 _ => &mut self.faults.rng,
             };
             let after_us = rng.random_range(mean / 4..=mean * 7 / 4);
@@ -148,13 +137,13 @@ impl World {
         nodes[self.faults.rng.random_range(0..nodes.len())]
     }
 
-    pub(crate) fn inject(&mut self, kind: Kind) {
+    pub(crate) fn inject(&mut self, kind: Fault) {
         if !self.faults.injecting {
             return;
         }
         match kind {
-            Kind::ClockLoss => self.lose_clock(),
-            Kind::Closing => self.close(),
+            Fault::ClockLoss => self.lose_clock(),
+            Fault::Closing => self.close(),
             _ => self.inject_at(kind),
         }
         self.schedule_fault(kind);
@@ -162,25 +151,25 @@ impl World {
 
     /// Injects a fault of this kind. Its random choices come from `Faults::rng`, the random stream
     /// that most kinds of faults share.
-    fn inject_at(&mut self, kind: Kind) {
+    fn inject_at(&mut self, kind: Fault) {
         let one = self.any_node();
         match kind {
-            Kind::Crash if self.options.power_cuts && self.faults.rng.random_bool(0.3) => {
+            Fault::Crash if self.options.power_cuts && self.faults.rng.random_bool(0.3) => {
                 self.power_cut(one);
             }
-            Kind::Crash if self.faults.rng.random_bool(0.6) => {
+            Fault::Crash if self.faults.rng.random_bool(0.6) => {
                 let effects = self.faults.rng.random_range(0..12);
                 self.set_pending_fault(
                     one,
                     PendingFault { effects, disturbance: Disturbance::Crash, point: None },
                 );
             }
-            Kind::Crash => {
+            Fault::Crash => {
                 self.faults.count(Fault::Crash);
                 self.crash(one);
             }
-            Kind::Cut => self.cut_links(one),
-            Kind::Pause => {
+            Fault::Cut => self.cut_links(one),
+            Fault::Pause => {
                 let pause_ns = self.leases_ns(0.1, 3.0);
                 if self.faults.rng.random_bool(0.6) {
                     let effects = self.faults.rng.random_range(0..12);
@@ -197,15 +186,15 @@ impl World {
                     self.stall(one, pause_ns, Default::default());
                 }
             }
-            Kind::SlowDisk => {
+            Fault::SlowDisk => {
                 self.faults.count(Fault::SlowDisk);
                 let for_us = self.faults.rng.random_range(20_000..1_000_000);
                 let until = self.now_ns() + for_us * 1_000;
                 self.node(one).slow_until_ns = until;
                 self.note(|| format!("{one} has a slow disk for {} ms", for_us / 1_000));
             }
-            Kind::ClockStep => self.step_clock(one),
-            Kind::ClockLoss | Kind::Closing => {}
+            Fault::ClockStep => self.step_clock(one),
+            _ => unreachable!("{kind:?} does not recur"),
         }
     }
 
@@ -294,7 +283,7 @@ impl World {
 
     /// Makes a clock lose its bound for up to three lease durations.
     fn lose_clock(&mut self) {
-        self.faults.count(Fault::ClockLost);
+        self.faults.count(Fault::ClockLoss);
         let nodes = self.node_ids();
         let node = nodes[self.faults.clocks.random_range(0..nodes.len())];
         let for_us = self.faults.clocks.random_range(1_000..self.options.lease_ms * 3_000);
@@ -410,7 +399,7 @@ impl World {
                 self.faults.rotting.insert(node);
             }
             Damage::Wiped => {
-                self.faults.count(Fault::Wipe);
+                self.faults.count(Fault::LostDisk);
                 self.faults.damaged.insert(node);
                 self.node(node).engine.wipe();
                 self.note(|| format!("{node} loses its disk"));

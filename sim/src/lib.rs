@@ -21,7 +21,7 @@
 //! - [`scenario`]: the named scenarios, and how one is run.
 //! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
 //! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
-//!   links. [`lines`]: link bandwidth. `mishaps`: single faults on demand.
+//!   links. [`lines`]: link bandwidth. `on_demand`: single faults on demand.
 //! - [`workloads`]: client workloads, one file each. [`schema`]: clients that use tables.
 //!   [`upgrade`]: replaces programs with newer versions. [`operator`]: changes leaders and members.
 //!   `driver`: executes the production planner's plans while nodes join, leave and die.
@@ -73,9 +73,9 @@ mod leader_tests;
 pub mod lines;
 #[cfg(test)]
 mod loss_tests;
-mod mishaps;
 pub mod network;
 mod node;
+mod on_demand;
 pub mod operator;
 pub mod options;
 mod phases;
@@ -106,7 +106,6 @@ pub mod workloads;
 pub mod world;
 
 pub use disks::RESERVE_BYTES;
-pub use mishaps::Mishap;
 pub use phases::Activity;
 pub use phases::Phase;
 pub use probe::After;

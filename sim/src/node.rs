@@ -19,7 +19,7 @@ use truetime::providers::Simulated;
 use truetime::{Timestamp, TrueTime};
 use txn::server::{ReadJob, RequestId, Scan};
 
-use crate::faults::Kind;
+use crate::tally::Fault;
 use futures::channel::oneshot;
 
 /// An event in the world.
@@ -116,7 +116,7 @@ pub(crate) enum Action {
     ClockBack {
         node: NodeId,
     },
-    Fault(Kind),
+    Fault(Fault),
     /// The servers learn which disks are full or busy.
     LookAtDisks,
     /// An event of cluster time.

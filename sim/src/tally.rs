@@ -3,7 +3,7 @@
 use crate::crash_points::Point;
 use std::fmt;
 
-/// The kinds of faults that are counted.
+/// The kinds of faults. A world injects them at random or on demand, and counts them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(usize)]
 pub enum Fault {
@@ -34,13 +34,13 @@ pub enum Fault {
     /// A clock jumped within its bound.
     ClockStep,
     /// A clock had no bound for a while.
-    ClockLost,
+    ClockLoss,
     /// One process or all processes were shut down gracefully.
     Closing,
     /// A log entry was damaged.
     Rot,
     /// A disk was lost.
-    Wipe,
+    LostDisk,
     /// A node was lost permanently while other faults were occurring.
     Gone,
     /// A client died in the middle of a transaction.
@@ -63,10 +63,12 @@ pub enum Fault {
     Members,
     /// All servers were stopped.
     Outage,
+    /// The production planner moved keys, replicas and leaders for a time. That is not counted.
+    Placement,
 }
 
 impl Fault {
-    /// All kinds of faults, with their names in reports.
+    /// All counted kinds of faults, with their names in reports.
     pub const ALL: [(Fault, &'static str); 28] = [
         (Fault::Crash, "crashes"),
         (Fault::CrashMidStep, "crashes within a step"),
@@ -81,10 +83,10 @@ impl Fault {
         (Fault::PauseMidStep, "pauses within a step"),
         (Fault::SlowDisk, "slow disks"),
         (Fault::ClockStep, "clock steps"),
-        (Fault::ClockLost, "clocks lost"),
+        (Fault::ClockLoss, "clocks lost"),
         (Fault::Closing, "closings"),
         (Fault::Rot, "entries rotten"),
-        (Fault::Wipe, "disks wiped"),
+        (Fault::LostDisk, "disks wiped"),
         (Fault::Gone, "nodes gone"),
         (Fault::ClientDied, "clients dead"),
         (Fault::Lost, "messages lost"),

@@ -32,20 +32,20 @@ const ON_DEMAND: [Fault; 7] = [
 
 /// The faults that never occur in a scenario.
 fn never(scenario: Scenario) -> &'static [Fault] {
-    use Fault::{Ambush, ClientDied, Gone, Rot, Wipe};
+    use Fault::{Ambush, ClientDied, Gone, LostDisk, Rot};
     match scenario {
-        Scenario::Bank => &[Ambush, Rot, Wipe, Gone, ClientDied],
+        Scenario::Bank => &[Ambush, Rot, LostDisk, Gone, ClientDied],
         Scenario::Membership => &[Gone, ClientDied],
         Scenario::CoordinatorCrash | Scenario::ParticipantCrash => {
-            &[Ambush, Wipe, Gone, ClientDied]
+            &[Ambush, LostDisk, Gone, ClientDied]
         }
         Scenario::ClientCrash
         | Scenario::Schema
         | Scenario::Databases
         | Scenario::References
-        | Scenario::Events => &[Wipe, Gone],
-        Scenario::Placement => &[Rot, Wipe, ClientDied],
-        _ => &[Wipe, Gone, ClientDied],
+        | Scenario::Events => &[LostDisk, Gone],
+        Scenario::Placement => &[Rot, LostDisk, ClientDied],
+        _ => &[LostDisk, Gone, ClientDied],
     }
 }
 

@@ -7,10 +7,11 @@ use super::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use super::scripts::{CHANGES, Scripts};
 use crate::{GROUPS, SETUP_STREAM, pick};
 use rand::RngExt;
+use sim::Death;
 use sim::crash_points::Point;
 use sim::options::Lasting;
+use sim::tally::Fault;
 use sim::world::stream;
-use sim::{Death, Mishap};
 use sql::catalog::Dialect;
 use std::time::Duration;
 use truetime::SeededRng;
@@ -112,7 +113,7 @@ impl Plan {
     }
 
     fn add_faults(&mut self, rng: &mut SeededRng) {
-        use Mishap::*;
+        use Fault::*;
         let chance = pick(rng, &[0.0, 0.2, 0.2, 0.5]);
         let point = pick(rng, &[&Point::COORDINATOR[..], &Point::PARTICIPANT[..]].concat());
         let noise = [
@@ -133,22 +134,22 @@ impl Plan {
             let at = (self.tasks[rng.random_range(0..self.tasks.len())].at + delay).min(self.span);
             self.tasks.push(Task { actor: Actor::Chance, at, work: Work::Blackout, death: None });
         }
-        let mut mishaps = vec![
+        let mut faults = vec![
             Crash, Crash, Cut, Pause, SlowDisk, ClockStep, ClockLoss, Closing, Lease, Transfer,
         ];
         // Any two of these, or other members in a chain, could cost a group its quorum.
         match rng.random_range(0..3) {
-            0 if self.lasting != Lasting::Chain => mishaps.push(Members),
-            1 => mishaps.push(LostDisk),
+            0 if self.lasting != Lasting::Chain => faults.push(Members),
+            1 => faults.push(LostDisk),
             _ => self.noise.extend(subset(rng, &[Noise::Rot], chance)),
         }
-        for mishap in mishaps {
-            let actor = if matches!(mishap, Transfer | Members | LostDisk) {
+        for fault in faults {
+            let actor = if matches!(fault, Transfer | Members | LostDisk) {
                 Actor::Operator
             } else {
                 Actor::Chance
             };
-            self.scatter(rng, chance, 3, |rng| (actor, Work::Fault(mishap, rng.random())));
+            self.scatter(rng, chance, 3, |rng| (actor, Work::Fault(fault, rng.random())));
         }
         let mortality = if rng.random_bool(chance) { 0.1 } else { 0.0 };
         for task in &mut self.tasks {

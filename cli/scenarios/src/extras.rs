@@ -7,8 +7,9 @@ use crate::plan::{Actor, Front, Noise, Plan, Script, Task, Work};
 use crate::{SETUP_STREAM, pick};
 use rand::RngExt;
 use sim::options::Lasting;
+use sim::tally::Fault;
 use sim::world::stream;
-use sim::{Death, Mishap, RESERVE_BYTES};
+use sim::{Death, RESERVE_BYTES};
 use sql::catalog::Dialect;
 use std::time::Duration;
 use truetime::SeededRng;
@@ -63,7 +64,7 @@ impl Plan {
         if self.has_chores() {
             self.add_rare_work(rng, first_chore);
         }
-        self.add_mishaps(rng);
+        self.add_later_faults(rng);
         if self.has_chores() {
             self.aim_faults(rng, first_chore);
         }
@@ -78,8 +79,8 @@ impl Plan {
         let is_safe = !self.risks_a_quorum();
         let has_outage = self.tasks.iter().any(|task| matches!(task.work, Work::Blackout));
         let (noise, actor, work) = match rng.random_range(0..12) {
-            0 | 1 if is_safe => (vec![Noise::Rot, Noise::PowerCuts], Actor::Chance, Mishap::Crash),
-            2 if is_safe => (Vec::new(), Actor::Operator, Mishap::LostDisk),
+            0 | 1 if is_safe => (vec![Noise::Rot, Noise::PowerCuts], Actor::Chance, Fault::Crash),
+            2 if is_safe => (Vec::new(), Actor::Operator, Fault::LostDisk),
             3 if !has_outage => return self.tasks.push(task(Actor::Chance, Work::Blackout, soon)),
             _ => return,
         };
@@ -90,7 +91,7 @@ impl Plan {
     /// Whether a further damaged disk or change of members could cost a group its quorum.
     fn risks_a_quorum(&self) -> bool {
         let is_risk =
-            |task: &Task| matches!(task.work, Work::Fault(Mishap::Members | Mishap::LostDisk, _));
+            |task: &Task| matches!(task.work, Work::Fault(Fault::Members | Fault::LostDisk, _));
         self.noise.iter().any(|noise| matches!(noise, Noise::Rot)) || self.tasks.iter().any(is_risk)
     }
 
@@ -110,17 +111,17 @@ impl Plan {
         }
     }
 
-    fn add_mishaps(&mut self, rng: &mut SeededRng) {
+    fn add_later_faults(&mut self, rng: &mut SeededRng) {
         let fault =
-            |actor, mishap| move |rng: &mut SeededRng| (actor, Work::Fault(mishap, rng.random()));
+            |actor, fault| move |rng: &mut SeededRng| (actor, Work::Fault(fault, rng.random()));
         if self.has_faults() {
-            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::FullDisks));
-            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::BusyDisk));
+            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Fault::FullDisks));
+            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Fault::BusyDisk));
             let chance = if self.sizes == Sizes::REAL { 0.0 } else { 0.6 };
-            self.scatter(rng, chance, 3, fault(Actor::Chance, Mishap::BetweenPortions));
+            self.scatter(rng, chance, 3, fault(Actor::Chance, Fault::BetweenPortions));
         }
         if !self.risks_a_quorum() && self.lasting != Lasting::Chain {
-            self.scatter(rng, 0.25, 1, fault(Actor::Planner, Mishap::Placement));
+            self.scatter(rng, 0.25, 1, fault(Actor::Planner, Fault::Placement));
         }
     }
 
@@ -265,7 +266,7 @@ mod tests {
         let (rows, width) = WIDE_LOAD;
         let load = |batch| (Actor::Clerk(0), 1, Work::Chore(Chore::Load { batch, rows, width }));
         let run = |seed| {
-            let full = (Actor::Chance, 0, Work::Fault(Mishap::FullDisks, seed));
+            let full = (Actor::Chance, 0, Work::Fault(Fault::FullDisks, seed));
             broken(STAGING, vec![full, load(1), load(2)])
         };
         proto::plant::plant_in_thread(Some(txn::plants::DEBT_IGNORED));

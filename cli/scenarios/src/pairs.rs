@@ -5,7 +5,6 @@ use crate::chores::Chore;
 use crate::drills::Request;
 use crate::judge::records::{Mode, Window};
 use crate::plan::{Front, Plan, Script, Task, Work};
-use sim::Mishap;
 use sim::tally::Fault;
 use sim::world::World;
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,7 +124,7 @@ fn features_of(work: &Work) -> Vec<&'static str> {
         Work::Backup { .. } => &["backups"],
         Work::Dump => &["dumps"],
         Work::Follow(_) => &["change streams"],
-        Work::Fault(Mishap::Placement, _) => &["placement"],
+        Work::Fault(Fault::Placement, _) => &["placement"],
         _ => &[],
     };
     names.to_vec()

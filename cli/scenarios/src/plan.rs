@@ -9,7 +9,8 @@ use crate::GROUPS;
 use serde::{Deserialize, Serialize};
 use sim::crash_points::Point;
 use sim::options::{Lasting, Options};
-use sim::{Case, Death, Mishap, edited, shorter};
+use sim::tally::Fault;
+use sim::{Case, Death, edited, shorter};
 use sql::catalog::Dialect;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -155,7 +156,7 @@ pub enum Work {
     Balance {
         rebuilds: bool,
     },
-    Fault(#[serde(with = "stored::MishapName")] Mishap, u64),
+    Fault(#[serde(with = "stored::fault")] Fault, u64),
     /// All servers are down for [`BLACKOUT`].
     Blackout,
 }
@@ -370,7 +371,7 @@ impl fmt::Display for Task {
             }
             Work::Exercise(exercise) => write!(f, ": {exercise}"),
             Work::Toggle(part, front) => write!(f, ": adds or drops {part:?} through {front}"),
-            Work::Fault(mishap, _) => write!(f, ": {mishap:?}"),
+            Work::Fault(fault, _) => write!(f, ": {fault:?}"),
             other => write!(f, ": {other:?}"),
         }
     }

@@ -1,8 +1,9 @@
 //! How a stored plan writes the simulator's types.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sim::Death;
 use sim::options::Lasting;
-use sim::{Death, Mishap};
+use sim::tally::Fault;
 use txn::sizes::Sizes;
 
 #[derive(Serialize, Deserialize)]
@@ -14,24 +15,40 @@ pub enum LastingName {
     Chain,
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(remote = "Mishap")]
-pub enum MishapName {
-    Crash,
-    Cut,
-    Pause,
-    SlowDisk,
-    ClockStep,
-    ClockLoss,
-    Closing,
-    Lease,
-    Transfer,
-    Members,
-    LostDisk,
-    FullDisks,
-    BusyDisk,
-    BetweenPortions,
-    Placement,
+/// Writes a fault as its name.
+pub mod fault {
+    use super::*;
+    use Fault::*;
+    use serde::de::Error;
+
+    /// The faults that a plan can ask for.
+    const ON_DEMAND: [Fault; 15] = [
+        Crash,
+        Cut,
+        Pause,
+        SlowDisk,
+        ClockStep,
+        ClockLoss,
+        Closing,
+        Lease,
+        Transfer,
+        Members,
+        LostDisk,
+        FullDisks,
+        BusyDisk,
+        BetweenPortions,
+        Placement,
+    ];
+
+    pub fn serialize<S: Serializer>(fault: &Fault, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("{fault:?}"))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Fault, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        let known = ON_DEMAND.into_iter().find(|fault| format!("{fault:?}") == name);
+        known.ok_or_else(|| D::Error::custom(format!("a plan cannot ask for the fault {name}")))
+    }
 }
 
 #[derive(Serialize, Deserialize)]

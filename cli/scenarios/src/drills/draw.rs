@@ -11,8 +11,8 @@ use crate::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use crate::{GROUPS, SETUP_STREAM, pick};
 use rand::RngExt;
 use sim::Death;
-use sim::Mishap;
 use sim::options::Lasting;
+use sim::tally::Fault;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
@@ -113,9 +113,9 @@ impl Plan {
                 self.tasks.push(Task { actor, at, work: draw(rng), death: None });
             }
         };
-        interrupt(Actor::Chance, &[1, 3], &|rng| Work::Fault(Mishap::Crash, rng.random()));
-        interrupt(Actor::Chance, &[0, 1], &|rng| Work::Fault(Mishap::Cut, rng.random()));
-        interrupt(Actor::Operator, &[0, 6, 20], &|rng| Work::Fault(Mishap::Transfer, rng.random()));
+        interrupt(Actor::Chance, &[1, 3], &|rng| Work::Fault(Fault::Crash, rng.random()));
+        interrupt(Actor::Chance, &[0, 1], &|rng| Work::Fault(Fault::Cut, rng.random()));
+        interrupt(Actor::Operator, &[0, 6, 20], &|rng| Work::Fault(Fault::Transfer, rng.random()));
         interrupt(Actor::Mover, &[3, 8, 20], &|rng| Work::Move {
             first: rng.random_range(0..100),
             count: rng.random_range(1..=5),
