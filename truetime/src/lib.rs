@@ -65,6 +65,8 @@ mod interval;
 pub mod key;
 pub mod limiter;
 pub mod marzullo;
+pub mod plant;
+pub mod plants;
 pub mod providers;
 pub mod spec;
 mod timestamp;

@@ -171,9 +171,9 @@ impl<'p> Cast<'p> {
                 Ok(())
             }
             Work::Blackout => self.black_out(BLACKOUT).await,
-            Work::Fault(mishap, seed) => {
+            Work::Fault(fault, seed) => {
                 if let Some(work) =
-                    self.universe.with_world(|world| world.suffer(mishap, seed, &self.done))
+                    self.universe.with_world(|world| world.suffer(fault, seed, &self.done))
                 {
                     work.await;
                 }

@@ -11,7 +11,7 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::SeededRng;
 use truetime::Timestamp;
-use truetime::cluster::{Flaw, Keepers, Stored, Trial};
+use truetime::cluster::{Keepers, Stored, Trial};
 
 pub(super) const MS: u64 = SECOND / 1_000;
 const START_NS: u64 = 1_700_000_000 * SECOND;
@@ -93,11 +93,11 @@ pub(super) struct Alone {
 pub(super) type Finding = (&'static str, &'static str, String);
 
 impl Alone {
-    pub fn new(mut rng: SeededRng, flaw: Option<Flaw>) -> Alone {
+    pub fn new(mut rng: SeededRng, fault: Option<proto::plant::Fault>) -> Alone {
         let trip_ns = *[MS * 2 / 5, MS * 2 / 5, MS / 20, 80 * MS, 400 * MS]
             .choose(&mut rng)
             .expect("not empty");
-        let trial = Trial { flaw, is_wild: rng.random(), is_hasty: rng.random() };
+        let trial = Trial { fault, is_wild: rng.random(), is_hasty: rng.random() };
         let (faults, queue, until, row, copies) = Default::default();
         let mut alone = Alone {
             fleet: Fleet::new(START_NS, rng, trial),

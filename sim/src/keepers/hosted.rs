@@ -91,7 +91,11 @@ impl World {
         let mut fleet = Fleet::new(
             self.now_ns(),
             stream(self.seed, 66),
-            Trial { flaw: super::planted(), is_wild: false, is_hasty: self.surroundings.is_none() },
+            Trial {
+                fault: super::planted(),
+                is_wild: false,
+                is_hasty: self.surroundings.is_none(),
+            },
         );
         let parties = Vec::from_iter(machines.iter().map(|(party, _)| *party));
         for (party, hardware) in machines {

@@ -19,10 +19,9 @@ use crate::options::Options;
 use crate::scenario::Report;
 use crate::tally::{Fault, Tally};
 use crate::trace::Trace;
-use crate::{plants, world};
-use proto::plant::has_fault;
+use crate::world;
+use proto::plant::{self, has_fault};
 use std::cell::Cell;
-use truetime::cluster::Flaw;
 
 thread_local! {
     static IS_WANTED: Cell<bool> = const { Cell::new(false) };
@@ -47,27 +46,9 @@ pub(crate) fn is_wanted() -> bool {
     IS_WANTED.get()
 }
 
-/// `truetime` lies below the crate that plants faults, so it gets its fault as a value.
-fn planted() -> Option<Flaw> {
-    let all = [
-        (plants::ANSWERS_TOO_NARROW, Flaw::Narrow),
-        (plants::ONE_KEEPER_SUFFICES, Flaw::Minority),
-        (plants::JUMP_WITHOUT_SILENCE, Flaw::NoSilence),
-        (plants::CEILING_FORGOTTEN, Flaw::NoCeiling),
-        (plants::ANSWER_FOR_ANY_LIST, Flaw::AnyList),
-        (plants::LISTS_WITHOUT_WAIT, Flaw::NoWait),
-        (plants::CLIENT_OUTLASTS, Flaw::FreshClient),
-        (plants::CLIENT_TOO_NARROW, Flaw::NarrowClient),
-        (plants::ONE_SIDE_SUFFICES, Flaw::OneSide),
-        (plants::NO_JOINT_LIST, Flaw::NoJoint),
-        (plants::ONE_WALL_DECIDES, Flaw::OwnWall),
-        (plants::LOUD_JUMP, Flaw::LoudJump),
-        (plants::ANY_YEAR, Flaw::AnyYear),
-        (plants::EXPIRY_BY_TIME, Flaw::TimeExpires),
-        (plants::WEAK_PULL, Flaw::WeakPull),
-        (plants::PAUSE_UNNOTICED, Flaw::PauseIgnored),
-    ];
-    all.into_iter().find(|(fault, _)| has_fault(*fault)).map(|(_, flaw)| flaw)
+/// The planted fault of cluster time. A machine gets it as a value, so that models can run side by side.
+fn planted() -> Option<plant::Fault> {
+    truetime::plants::ALL.iter().copied().find(|fault| has_fault(*fault))
 }
 
 /// Runs one seed of the scenario `keepers`. Its commits are the changes of the list.

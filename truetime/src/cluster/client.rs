@@ -1,8 +1,9 @@
 //! A client takes its bound from the servers (T13).
 
 use super::bounds::{Answers, Bounds, Range};
-use super::{CLIENT_LIFE_NS, Flaw, LIFE_NS, Trial, WIDENING_PPM};
+use super::{CLIENT_LIFE_NS, LIFE_NS, Trial, WIDENING_PPM};
 use crate::Interval;
+use crate::plants;
 
 /// What a client knows about the time.
 #[derive(Clone, Debug, Default)]
@@ -18,7 +19,7 @@ pub struct ClientTime {
 
 impl ClientTime {
     fn widening_ppm(&self) -> u64 {
-        if self.trial.has(Flaw::NarrowClient) { 700 } else { WIDENING_PPM }
+        if self.trial.has(plants::CLIENT_TOO_NARROW) { 700 } else { WIDENING_PPM }
     }
 
     /// Takes the result of [`ServerTime::for_client`](super::ServerTime::for_client).
@@ -28,7 +29,8 @@ impl ClientTime {
         }
         let ends =
             [answer.earliest(), answer.latest()].map(|end| end.micros().saturating_mul(1_000));
-        let life_ns = if self.trial.has(Flaw::FreshClient) { LIFE_NS } else { CLIENT_LIFE_NS };
+        let life_ns =
+            if self.trial.has(plants::CLIENT_OUTLASTS) { LIFE_NS } else { CLIENT_LIFE_NS };
         self.answers
             .add(Range::new(ends, [asked_ns, local_ns], self.widening_ppm(), life_ns), local_ns);
         self.failure = None;

@@ -10,8 +10,9 @@
 
 use super::bounds::saturated;
 use super::quorum::Quorums;
-use super::{Flaw, NUMBER_MAX, Peer, SILENCE_NS, ServerTime};
+use super::{NUMBER_MAX, Peer, SILENCE_NS, ServerTime};
 use crate::Timestamp;
+use crate::plants;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -97,7 +98,7 @@ impl ServerTime {
                     && (report.named_ns >= SILENCE_NS || before.is_empty())
             })
         };
-        self.keepers().is_quorum(names_it) || self.trial.has(Flaw::NoWait)
+        self.keepers().is_quorum(names_it) || self.trial.has(plants::LISTS_WITHOUT_WAIT)
     }
 
     /// The list that is one step nearer to the root group's voters and their addresses, if such a
@@ -107,7 +108,9 @@ impl ServerTime {
         let runs = |node: u32| self.clock_of(node, local_ns).is_some();
         let mut sides = match &present.sides[..] {
             [old, new] => vec![leave_joint(old, new, voters, runs).clone()],
-            _ if self.trial.has(Flaw::NoJoint) => vec![change_one(present.nodes(), voters, runs)],
+            _ if self.trial.has(plants::NO_JOINT_LIST) => {
+                vec![change_one(present.nodes(), voters, runs)]
+            }
             _ => enter_joint(present.nodes(), voters, runs),
         };
         let member = |node: &u32| {

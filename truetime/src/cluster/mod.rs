@@ -33,7 +33,7 @@ pub use bounds::Bounds;
 pub use client::ClientTime;
 pub use list::Keepers;
 pub use server::{Overview, Report, ServerTime, Stored};
-pub use trial::{Flaw, Trial};
+pub use trial::Trial;
 
 use server::Peer;
 use std::time::Duration;

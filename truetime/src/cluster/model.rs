@@ -5,7 +5,9 @@
 #[path = "../../../tests/tests/support/search.rs"]
 mod search;
 
-use super::{DRIFT_PPM, Flaw, Keepers, MS, SILENCE_NS, ServerTime, Stored, Trial};
+use super::{DRIFT_PPM, Keepers, MS, SILENCE_NS, ServerTime, Stored, Trial};
+use crate::plant::Fault;
+use crate::plants;
 use search::{Broken, Failure, Searched, World};
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -101,13 +103,13 @@ fn server(node: u32, run: u32, disk: Stored, trial: Trial, local_ns: u64) -> Ser
 
 impl Cluster {
     /// Three servers that have just started.
-    fn new(flaw: Option<Flaw>, left: Bounds) -> Cluster {
+    fn new(fault: Option<Fault>, left: Bounds) -> Cluster {
         let first = digits(left.change.map_or(123, |(first, _)| first));
         let members = first.iter().map(|node| (*node, String::new())).collect();
         let keepers = Keepers { number: 1, members, ..Keepers::default() };
         let row = (keepers.clone(), crate::Timestamp::MIN);
         let disk = Stored { keepers, ..Stored::default() };
-        let trial = Trial { flaw, is_wild: true, is_hasty: true };
+        let trial = Trial { fault, is_wild: true, is_hasty: true };
         let start = |node| server(node, node + 1, disk.clone(), trial, 0);
         let (keepers, disks) = ((1..=3).map(start).collect(), vec![disk; 3]);
         let mut cluster = Cluster {
@@ -144,7 +146,7 @@ impl Cluster {
             }
             Command::Found(first) => {
                 let left = Bounds { change: Some((first, 0)), ..self.left };
-                *self = Cluster::new(self.keepers[0].trial.flaw, left);
+                *self = Cluster::new(self.keepers[0].trial.fault, left);
             }
             Command::Lead { node, voters } => self.lead(node as usize - 1, voters),
         }
@@ -295,8 +297,8 @@ impl World for Cluster {
     }
 }
 
-fn search(flaw: Option<Flaw>, bounds: Bounds) -> Result<Searched, Failure> {
-    search::search(vec![Cluster::new(flaw, bounds)], || {})
+fn search(fault: Option<Fault>, bounds: Bounds) -> Result<Searched, Failure> {
+    search::search(vec![Cluster::new(fault, bounds)], || {})
 }
 
 fn verify(bounds: Bounds, phases: &[&str]) {
@@ -327,19 +329,19 @@ fn every_schedule_keeps_the_order_of_readings_within_wide_bounds() {
 
 #[test]
 fn the_planted_faults_are_caught_and_their_scripts_run() {
-    let flaws = [
-        (Flaw::Minority, SMALL),
-        (Flaw::NoCeiling, SMALL),
-        (Flaw::LoudJump, SMALL),
-        (Flaw::OneSide, JOINT),
+    let faults = [
+        (plants::ONE_KEEPER_SUFFICES, SMALL),
+        (plants::CEILING_FORGOTTEN, SMALL),
+        (plants::LOUD_JUMP, SMALL),
+        (plants::ONE_SIDE_SUFFICES, JOINT),
     ];
-    for (flaw, bounds) in flaws {
-        let Failure { rule: broken, reason, script } = search(Some(flaw), bounds).unwrap_err();
-        println!("# {flaw:?}: {reason}\n{script}");
-        let run = |flaw| {
-            goldenscript::generate(&mut Cluster::new(flaw, SMALL), &format!("{script}---\n"))
+    for (fault, bounds) in faults {
+        let Failure { rule: broken, reason, script } = search(Some(fault), bounds).unwrap_err();
+        println!("# {fault:?}: {reason}\n{script}");
+        let run = |fault| {
+            goldenscript::generate(&mut Cluster::new(fault, SMALL), &format!("{script}---\n"))
         };
-        assert!(broken == "T7" && run(Some(flaw)).is_err(), "{flaw:?}: {reason}");
+        assert!(broken == "T7" && run(Some(fault)).is_err(), "{fault:?}: {reason}");
         run(None).unwrap();
     }
 }

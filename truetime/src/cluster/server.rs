@@ -5,7 +5,8 @@ use super::list::Keepers;
 use super::quorum::Quorums;
 use super::steering::{Course, REACH_NS};
 use super::walls::Distance;
-use super::{CLIENT_LIFE_NS, Flaw, LIFE_NS, MS, NUMBER_MAX, RATES_PPM, Trial, WIDENING_PPM};
+use super::{CLIENT_LIFE_NS, LIFE_NS, MS, NUMBER_MAX, RATES_PPM, Trial, WIDENING_PPM};
+use crate::plants;
 use crate::{ClockError, Interval, Status, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,7 +139,7 @@ impl ServerTime {
     /// Starts a process. `run` must be random. Call [`tick`](Self::tick) next.
     pub fn new(node: u32, run: u32, mut stored: Stored, trial: Trial, local_ns: u64) -> ServerTime {
         let has_answered = stored.ceiling_ns > 0;
-        if trial.has(Flaw::NoCeiling) {
+        if trial.has(plants::CEILING_FORGOTTEN) {
             stored.ceiling_ns = 0;
         }
         let (servers, peers, answers) = Default::default();
@@ -179,7 +180,7 @@ impl ServerTime {
     /// Forgets all answers and open questions, because the oscillator may have stood still (T22).
     /// The own clock runs on, or a step of all wall clocks would stop the universe.
     pub fn paused(&mut self, local_ns: u64) {
-        if !self.trial.has(Flaw::PauseIgnored) {
+        if !self.trial.has(plants::PAUSE_UNNOTICED) {
             self.awake_since_ns = local_ns;
             self.answers.clear();
             self.answered(self.node, local_ns, self.report(local_ns), local_ns);
@@ -322,11 +323,11 @@ impl ServerTime {
     }
 
     fn widening_ppm(&self) -> u64 {
-        if self.trial.has(Flaw::Narrow) { RATES_PPM } else { WIDENING_PPM }
+        if self.trial.has(plants::ANSWERS_TOO_NARROW) { RATES_PPM } else { WIDENING_PPM }
     }
 
     fn filed_under(&self, list: u64) -> u64 {
-        if self.trial.has(Flaw::AnyList) { 0 } else { list }
+        if self.trial.has(plants::ANSWER_FOR_ANY_LIST) { 0 } else { list }
     }
 
     /// The range that a quorum of one list gives.
@@ -339,11 +340,12 @@ impl ServerTime {
         Range::of_quorum(&Vec::from_iter(clocks), quorums)
     }
 
-    fn with_flaws(&self, mut quorums: Quorums) -> Quorums {
-        if self.trial.has(Flaw::Minority) {
+    fn with_faults(&self, mut quorums: Quorums) -> Quorums {
+        if self.trial.has(plants::ONE_KEEPER_SUFFICES) {
             quorums.sides = quorums.sides.iter().flatten().map(|node| [*node].into()).collect();
         }
-        quorums.one_suffices = self.trial.has(Flaw::Minority) || self.trial.has(Flaw::OneSide);
+        quorums.one_suffices = self.trial.has(plants::ONE_KEEPER_SUFFICES)
+            || self.trial.has(plants::ONE_SIDE_SUFFICES);
         quorums
     }
 
@@ -354,7 +356,7 @@ impl ServerTime {
         }
         let keepers = self.keepers();
         let [present, before] =
-            [keepers.quorums(), keepers.quorums_before()].map(|of| self.with_flaws(of));
+            [keepers.quorums(), keepers.quorums_before()].map(|of| self.with_faults(of));
         let best = |at_ns| {
             let lists = [
                 self.by_list(keepers.number, &present, at_ns),
@@ -415,8 +417,10 @@ impl ServerTime {
     /// # Errors
     /// Those answers give no bound.
     pub fn for_client(&self, local_ns: u64) -> Result<Interval, ClockError> {
-        self.bounds(local_ns)
-            .lasting(local_ns, if self.trial.has(Flaw::FreshClient) { 0 } else { CLIENT_LIFE_NS })
+        self.bounds(local_ns).lasting(
+            local_ns,
+            if self.trial.has(plants::CLIENT_OUTLASTS) { 0 } else { CLIENT_LIFE_NS },
+        )
     }
 
     /// The state to write and sync, if it has changed. Call [`written`](Self::written) before the

@@ -5,7 +5,8 @@
 
 use super::bounds::saturated;
 use super::walls::Jump;
-use super::{Flaw, LIFE_NS, MS, SILENCE_NS, SLEW_PPM, ServerTime};
+use super::{LIFE_NS, MS, SILENCE_NS, SLEW_PPM, ServerTime};
+use crate::plants;
 use std::collections::BTreeMap;
 
 /// How far beyond an answer a reader's `earliest` can get.
@@ -58,7 +59,7 @@ impl ServerTime {
     pub(super) fn fall_silent(&mut self, local_ns: u64) {
         (self.course, self.has_new_ceiling) = (None, false);
         self.silent_until_ns =
-            local_ns + if self.trial.has(Flaw::NoSilence) { 0 } else { SILENCE_NS };
+            local_ns + if self.trial.has(plants::JUMP_WITHOUT_SILENCE) { 0 } else { SILENCE_NS };
     }
 
     pub(super) fn steer(&mut self, local_ns: u64) {
@@ -97,7 +98,7 @@ impl ServerTime {
         let is_far = |all: &Standing| (all.aim - own).abs() > all.tolerance + all.grace;
         match self.due_jump(own, local_ns) {
             _ if all.as_ref().is_some_and(is_far) => {}
-            Some(target) if self.trial.has(Flaw::LoudJump) => return Some((target, 0)),
+            Some(target) if self.trial.has(plants::LOUD_JUMP) => return Some((target, 0)),
             Some(_) => self.distance.jumps_since_ns = Some(local_ns),
             None => return Some((own, self.slew(own, all, local_ns))),
         }
@@ -158,7 +159,7 @@ impl ServerTime {
         }
         let (median, is_close) = all.map_or((own, false), |all| (all.median, all.is_close));
         let most =
-            if is_close && !self.trial.has(Flaw::WeakPull) { SLEW_MAX } else { SLEW_MAX / 5 };
+            if is_close && !self.trial.has(plants::WEAK_PULL) { SLEW_MAX } else { SLEW_MAX / 5 };
         let pull = -self.lead(own, local_ns).unwrap_or(0).clamp(-most, most);
         (median - own + pull).clamp(-SLEW_MAX, SLEW_MAX)
     }

@@ -4,8 +4,9 @@
 
 use super::bounds::saturated;
 use super::quorum::Quorums;
-use super::{Flaw, MS, Peer, ServerTime};
+use super::{MS, Peer, ServerTime};
 use crate::Timestamp;
+use crate::plants;
 use std::ops::RangeInclusive;
 
 const SECOND_NS: u64 = 1_000 * MS;
@@ -47,7 +48,7 @@ impl ServerTime {
         let mut heard = Vec::from_iter(
             asked.keys().filter_map(|node| Some((*node, self.heard(*node, local_ns)?))),
         );
-        let is_alone = self.trial.has(Flaw::OwnWall);
+        let is_alone = self.trial.has(plants::ONE_WALL_DECIDES);
         heard.retain(|(node, _)| !is_alone || *node == self.node);
         let quorums = if is_first || is_alone {
             Quorums::of(vec![heard.iter().map(|(node, _)| *node).collect()])
@@ -87,7 +88,9 @@ impl ServerTime {
     /// The stored time and that of the wall clocks, if a cold start waits because they are too far
     /// apart (T18).
     pub fn doubted_start(&self, local_ns: u64) -> Option<[Timestamp; 2]> {
-        if self.trial.has(Flaw::AnyYear) || self.course.is_some() || self.some_keeper_runs(local_ns)
+        if self.trial.has(plants::ANY_YEAR)
+            || self.course.is_some()
+            || self.some_keeper_runs(local_ns)
         {
             return None;
         }
@@ -164,7 +167,7 @@ impl ServerTime {
         let limit = || {
             let now = self.bounds(local_ns).lasting(local_ns, 0).ok()?.earliest();
             let lead = i128::from(now.micros()) * 1_000 - self.wall_range(local_ns)?[0];
-            if self.trial.has(Flaw::TimeExpires) {
+            if self.trial.has(plants::EXPIRY_BY_TIME) {
                 return Some(now);
             }
             (!self.delays_expiry()).then(|| now.minus_micros(saturated(lead).div_ceil(1_000)))

@@ -3,7 +3,8 @@
 //!
 //! Without the `plants` feature, no fault can be planted, and the faults are compiled out. With it,
 //! a process or a thread has one fault at a time. Each crate declares its own faults in its module
-//! `plants`, so that a new one rebuilds only that crate and its users.
+//! `plants`, so that a new one rebuilds only that crate and its users. This module lies in the lowest
+//! crate, and the others reach it as `proto::plant`.
 
 /// Whether this build can plant faults.
 pub const AVAILABLE: bool = cfg!(feature = "plants");
