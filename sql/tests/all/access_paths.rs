@@ -2,7 +2,7 @@
 //! generated from a seed. Each query runs using the primary key, the path that the planner chooses,
 //! and each index.
 
-use crate::fake_groups::{database, result_text, run_script, text};
+use crate::universe::{database, result_text, run_script, text};
 use fuzz::random::Random;
 use sql::{Error, Session};
 use std::collections::BTreeSet;

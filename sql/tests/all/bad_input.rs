@@ -1,7 +1,7 @@
 //! Invalid declarations and values: the error names the column and its position, and nothing is
 //! written.
 
-use crate::fake_groups::{Groups, database, run_script};
+use crate::universe::{Groups, database, run_script};
 use sql::{Params, Position, Session, Value, params};
 use std::sync::Arc;
 

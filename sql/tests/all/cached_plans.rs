@@ -1,6 +1,6 @@
 //! Property: cached plans and plans with literals give the same results (Q3).
 
-use crate::fake_groups::{database, run_script, text};
+use crate::universe::{database, run_script, text};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;

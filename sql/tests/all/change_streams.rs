@@ -1,6 +1,6 @@
 //! The records of change streams, as `Database::watch` returns them.
 
-use crate::fake_groups::{groups, run_script};
+use crate::universe::{groups, run_script};
 use sql::{Code, Database, RowChange, Value};
 use std::sync::Arc;
 use truetime::Timestamp;

@@ -1,6 +1,6 @@
 //! Statements in PostgreSQL's dialect that find their rows by a key give what a whole scan gives.
 
-use crate::fake_groups::{Groups, database};
+use crate::universe::{Groups, database};
 use sql::postgres::{Connection, Start};
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The names that `ResultSet::columns` gives to the columns of a query.
 
 use crate::explain::flights;
-use crate::fake_groups::{assert_answers, database, run_script};
+use crate::universe::{assert_answers, database, run_script};
 
 #[tokio::test]
 async fn columns_are_named_as_written_or_as_declared() {

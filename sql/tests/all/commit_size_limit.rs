@@ -1,6 +1,6 @@
 //! A change that passes the limit of the disk or the memory fails at that moment.
 
-use crate::fake_groups::{assert_answers, database, result_text, run_script};
+use crate::universe::{assert_answers, database, result_text, run_script};
 use sql::{Database, Session, params};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Values that get the commit timestamp of their transaction.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::Session;
 
 const TABLE: &str = "CREATE TABLE posts (
@@ -79,7 +79,8 @@ const EVENTS: &str = "CREATE TABLE users (id INT64 NOT NULL) PRIMARY KEY (id);
 
 #[tokio::test]
 async fn keys_get_the_commit_timestamp() {
-    let (_, database) = database().await;
+    // These groups divide keys by a hash, which the commit timestamp would change.
+    let database = sql::Database::open(crate::universe::data_groups(1).1).await.expect("it opens");
     let mut s = database.session();
     run_script(&mut s, EVENTS).await;
     let insert = "INSERT INTO events (id, at, n, text) VALUES (1, PENDING_COMMIT_TIMESTAMP(), ";

@@ -1,8 +1,8 @@
 //! Two clients of the same database, as if in two processes. Each must see the other's schema
 //! changes (S1, R6). The simulated clock barely advances while a task runs.
 
-use crate::fake_groups::Groups;
-use crate::fake_groups::drop_table;
+use crate::universe::Groups;
+use crate::universe::drop_table;
 use sql::catalog::store;
 use sql::{Database, Error, Options, Prefix, Session, Value, params, timestamp_text};
 use std::future::Future;

@@ -4,7 +4,7 @@
 #[path = "../../../tests/levels/samples.rs"]
 mod samples;
 
-use crate::fake_groups::{assert_answers, groups, run_script};
+use crate::universe::{assert_answers, groups, run_script};
 use proto::codec;
 use samples::Words;
 use sql::catalog::Phase;

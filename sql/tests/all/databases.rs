@@ -1,6 +1,6 @@
 //! Several databases in one universe.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use proto::{KeyRange, root_rows};
 use sql::catalog::store;
 use sql::{Database, Error, ErrorKind, Prefix, SavedDatabase, Session};

@@ -1,6 +1,6 @@
 //! `START BATCH DDL`: several schema changes with the effect that they have one by one (J8 to J11).
 
-use crate::fake_groups::{Groups, database, result_text, run_script};
+use crate::universe::{Groups, database, result_text, run_script};
 use fuzz::schemas::{self, Wrap};
 use sql::catalog::Record;
 use sql::{Database, Error, ErrorKind, Prefix, Session};

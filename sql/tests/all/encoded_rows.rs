@@ -1,6 +1,6 @@
 //! Rows that a loader has encoded have the effect of an `INSERT`.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::RowEncoder;
 use sql::{Transaction, Value};
 

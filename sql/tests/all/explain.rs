@@ -1,6 +1,6 @@
 //! The plans that `EXPLAIN` shows.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::Session;
 
 const SCHEMA: &str = "

@@ -1,7 +1,7 @@
 //! Short statements whose plans or values grow exponentially. Each must be answered or rejected
 //! promptly.
 
-use crate::fake_groups::{assert_answers, database, result_text, run_script};
+use crate::universe::{assert_answers, database, result_text, run_script};
 use sql::Session;
 
 const TOO_DEEP: &str = "Limit: subqueries in expressions are nested more than 25 deep";

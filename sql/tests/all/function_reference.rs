@@ -1,6 +1,6 @@
 //! The examples and the page of the function reference.
 
-use crate::fake_groups::{database, result_text};
+use crate::universe::{database, result_text};
 
 /// Every example in the function reference gives the documented result.
 #[tokio::test]

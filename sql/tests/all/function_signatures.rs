@@ -1,7 +1,7 @@
 //! Checks the signatures in the function reference: the engine must accept each argument list, and
 //! the result must have the documented type.
 
-use crate::fake_groups::{database, run_script};
+use crate::universe::{database, run_script};
 use sql::declarations::{Declaration, listed};
 use sql::kind_name;
 

@@ -1,7 +1,8 @@
 //! What graph queries read and lock, and how those end that would never finish.
 
-use crate::fake_groups::{ALARM, Groups, assert_answers, database, result_text, run_script};
+use crate::universe::{ALARM, Groups, assert_answers, database, result_text, run_script};
 use futures::FutureExt;
+use proto::operation::Selection;
 use proto::request::{Found, ReadSet};
 use sql::{Database, ErrorKind, Session, params};
 use std::sync::Arc;
@@ -32,7 +33,7 @@ async fn complete(count: u32) -> (Arc<Groups>, Arc<Database>, Session) {
 }
 
 /// The number of rows that reads of ranges have found. Towns are read by their keys.
-fn rows_in_ranges(reads: &[(ReadSet, Found)]) -> usize {
+fn rows_in_ranges(reads: &[(Selection, Found)]) -> usize {
     reads
         .iter()
         .map(|(_, found)| if let Found::Page(page) = found { page.rows.len() } else { 0 })
@@ -130,8 +131,9 @@ async fn a_round_reads_the_keys_of_each_table_together() {
     let (answer, reads) = groups.reads_of(result_text(&mut session, query)).await;
     assert_eq!(answer, "81");
     // The start, and the ferries and the towns of each round, in each of the groups.
-    let of_keys = reads.iter().filter(|(what, _)| matches!(what, ReadSet::Keys(_))).count();
-    assert!(of_keys <= 1 + 4 * 2 * crate::fake_groups::GROUPS as usize, "{of_keys} reads");
+    let of_keys =
+        reads.iter().filter(|(what, _)| matches!(what, Selection::Plain(ReadSet::Keys(_)))).count();
+    assert!(of_keys <= 1 + 4 * 2 * crate::universe::GROUPS as usize, "{of_keys} reads");
 }
 
 const ALL_PATHS: &str = "GRAPH map MATCH p = ({id: 1})->{1,30}() RETURN MAX(PATH_LENGTH(p))";
@@ -199,7 +201,7 @@ async fn parameters_give_keys_bounds_and_numbers_of_paths() {
         let values = [("id", 1_i64), ("k", k), ("lower", lower), ("upper", upper)];
         let values = params(&values.map(|(name, value)| (name, value.into())));
         let answer =
-            async { crate::fake_groups::text(session.execute_with(query, &values).await?).await };
+            async { crate::universe::text(session.execute_with(query, &values).await?).await };
         assert_eq!(
             answer.await.as_deref().map_err(sql::Error::kind),
             expected,

@@ -1,7 +1,7 @@
 //! Compares random graph patterns with an enumerator that tries every path. The graphs have loops,
 //! parallel edges and dangling edges. `GRAPH_SEEDS=100..900` chooses other seeds.
 
-use crate::fake_groups::{Rng, database, result_text, run_script};
+use crate::universe::{Rng, database, result_text, run_script};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 

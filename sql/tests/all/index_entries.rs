@@ -1,7 +1,7 @@
 //! Stored index entries and interleaved rows. Tests how schema changes affect them, how many keys a
 //! commit writes for them, and how corruption is detected.
 
-use crate::fake_groups::{
+use crate::universe::{
     GROUPS, Groups, assert_answers, data_groups, database, groups, result_text, run_script,
 };
 use sql::{Database, Session, Value};

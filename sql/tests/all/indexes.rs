@@ -1,6 +1,6 @@
 //! Secondary indexes: queries use them, and dropping them deletes their entries.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use sql::{Database, Session};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Jobs that process stored rows after a schema change: their records and their cancellation.
 
-use crate::fake_groups::{Groups, database, result_text, run_script};
+use crate::universe::{Groups, database, result_text, run_script};
 use proto::root_rows;
 use sql::Session;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //! Each condition runs twice: in WHERE, where it is turned into key ranges, and in COUNTIF over the
 //! whole table.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use sql::{Mutation, MutationKind, Session, Value};

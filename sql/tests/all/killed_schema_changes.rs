@@ -2,7 +2,7 @@
 //! another process finish the jobs. The schema, rows and constraints must then match the state
 //! either before or after the statement (J5).
 
-use crate::fake_groups::{Clock, Groups, groups, result_text, run_script};
+use crate::universe::{Clock, Groups, groups, result_text, run_script};
 use futures::future::{BoxFuture, pending};
 use proto::operation::{Call, Operation};
 use proto::request::{Reply, ReplyBody};
@@ -31,6 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The state of a simulated process, which is killed after a given number of commits.
 struct Process {
+    id: u64,
     commits_left: AtomicU32,
     ended: Notify,
     /// Whether the process has begun to scan a table.
@@ -39,20 +40,21 @@ struct Process {
 
 /// A simulated process's connection. The last commit before the process is killed takes effect, but
 /// its reply never arrives.
-struct FakeNetwork(Arc<Groups>, Arc<Process>);
+struct Mortal(Arc<Groups>, Arc<Process>);
 
-impl Network for FakeNetwork {
+impl Network for Mortal {
     fn send(&self, _: NodeId, call: Call) -> Sent {
         let (groups, process) = (self.0.clone(), self.1.clone());
         Box::pin(async move {
             if process.commits_left.load(Ordering::SeqCst) == 0 {
                 return pending().await;
             }
-            let is_scan = matches!(&call.operation, Operation::Snapshot { what, .. } if crate::fake_groups::is_scan(what));
+            let is_scan = matches!(&call.operation, Operation::Snapshot { what, .. } if crate::universe::is_scan(what));
             process.has_scanned.fetch_or(is_scan && call.group != GroupId::ROOT, Ordering::SeqCst);
             let reply = groups.answer(call).await;
             let is_commit = matches!(reply, Ok(Reply { body: ReplyBody::Committed(_), .. }));
             if is_commit && process.commits_left.fetch_sub(1, Ordering::SeqCst) == 1 {
+                groups.disconnect(process.id);
                 process.ended.notify_one();
                 return pending().await;
             }
@@ -60,7 +62,11 @@ impl Network for FakeNetwork {
         })
     }
 
-    fn post(&self, _: NodeId, _: Call) {}
+    fn post(&self, node: NodeId, call: Call) {
+        if self.1.commits_left.load(Ordering::SeqCst) > 0 {
+            self.0.network().post(node, call);
+        }
+    }
 
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]
@@ -68,9 +74,9 @@ impl Network for FakeNetwork {
 }
 
 /// The groups' clock, with the background worker's pauses shortened.
-struct HurriedClock(Arc<Clock>);
+struct ShortPauses(Arc<Clock>);
 
-impl ClientClock for HurriedClock {
+impl ClientClock for ShortPauses {
     fn now(&self) -> Result<Interval, Error> {
         self.0.now()
     }
@@ -84,14 +90,15 @@ impl ClientClock for HurriedClock {
 /// [`Process`].
 async fn start(groups: &Arc<Groups>, id: u64) -> (Arc<Database>, Arc<Process>) {
     let process = Arc::new(Process {
+        id,
         commits_left: AtomicU32::new(u32::MAX),
         ended: Notify::new(),
         has_scanned: AtomicBool::new(false),
     });
     let (clock, placement) = groups.clock_and_placement();
     let client = Client::new(
-        Arc::new(FakeNetwork(groups.clone(), process.clone())),
-        Arc::new(HurriedClock(clock)),
+        Arc::new(Mortal(groups.clone(), process.clone())),
+        Arc::new(ShortPauses(clock)),
         Arc::new(placement),
         ClientConfig { client: id, ..ClientConfig::default() },
     );

@@ -1,6 +1,6 @@
 //! Expressions with thousands of operators, which must not overflow the stack.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 
 /// A chain of n operators parses to a tree of depth n, and deep trees need a lot of stack.
 #[tokio::test]

@@ -1,6 +1,6 @@
-//! Tests the database on simulated groups. All tests are in one binary, because linking is slow.
+//! Tests the database on a server in memory. All tests are in one binary, because linking is slow.
 //!
-//! - [`fake_groups`] provides in-memory groups, which respond at once or with delays.
+//! - [`universe`] has that server, which answers at once or with delays.
 //! - The other files contain the tests that need Rust. Cases that are only statements and answers
 //!   are in `tests/sql/` at the root of the repository.
 
@@ -19,7 +19,6 @@ mod ddl_batches;
 mod encoded_rows;
 mod explain;
 mod exponential_growth;
-mod fake_groups;
 mod function_reference;
 mod function_signatures;
 mod graph_costs;
@@ -60,6 +59,7 @@ mod sequences;
 mod stale_reads;
 mod structs;
 mod subquery_per_row;
+mod surviving_changes;
 mod system_tables;
 mod table_validation;
 mod tablesample;
@@ -68,4 +68,5 @@ mod timeouts;
 mod tracing_spans;
 mod transactions;
 mod typed_values;
+mod universe;
 mod vectors;

@@ -1,6 +1,6 @@
 //! The query memory limit.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use tokio::task::yield_now;
 
 /// A million distinct numbers, which take up 8 MB.

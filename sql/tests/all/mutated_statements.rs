@@ -1,6 +1,6 @@
 //! Checks that the database answers or cleanly rejects mutated statements and random values.
 
-use crate::fake_groups::database;
+use crate::universe::database;
 use fuzz::examples;
 use fuzz::mutate::{text, tokens};
 use fuzz::random::Random;

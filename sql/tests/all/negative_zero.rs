@@ -1,6 +1,6 @@
 //! `-0.0` equals `0.0` in every kind of condition, with and without an index.
 
-use crate::fake_groups::{database, result_text, run_script, sorted};
+use crate::universe::{database, result_text, run_script, sorted};
 use sql::Session;
 
 /// Conditions on `f` that are true for 0.0 and -0.0, and for no other number in the test table.

@@ -1,6 +1,6 @@
 //! Parameters: their types, and the clauses that accept them.
 
-use crate::fake_groups::{database, groups, result_text, run_script, text};
+use crate::universe::{database, groups, result_text, run_script, text};
 use sql::catalog::store;
 use sql::{
     Database, Error, ErrorKind, Field, Session, StatementKind, Struct, Type, Value, kind_of, params,

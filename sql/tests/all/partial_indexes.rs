@@ -1,6 +1,6 @@
 //! Partial indexes hold only their rows, and serve the conditions that imply their predicates (K9, K10).
 
-use crate::fake_groups::{Groups, database};
+use crate::universe::{Groups, database};
 use sql::postgres::{Connection, Start};
 use std::sync::Arc;
 

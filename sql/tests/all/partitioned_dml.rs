@@ -1,6 +1,6 @@
 //! `UPDATE` and `DELETE` with one transaction per key range.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::{ErrorKind, params};
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Placement statements, tested on in-memory groups that cannot move keys.
 //! `client/tests/all/moves.rs` tests moves with real groups.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use bytes::Bytes;
 use proto::NodeId;
 use proto::universe::NodeInfo;

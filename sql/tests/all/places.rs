@@ -1,6 +1,6 @@
 //! A statement asks to leave the thread of its connection before work that may be long (Q11).
 
-use crate::fake_groups::{groups, run_script};
+use crate::universe::{groups, run_script};
 use sql::on_connection;
 use sql::{Database, Databases, Params, Value};
 use std::future::poll_fn;

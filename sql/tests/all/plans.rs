@@ -1,6 +1,6 @@
 //! Runs a seed of `meridian check plans`.
 
-use crate::fake_groups::database;
+use crate::universe::database;
 use fuzz::plans::{self, Tally};
 use std::ops::Range;
 

@@ -1,8 +1,8 @@
 //! Shows that the checkers of this crate detect planted faults.
 
 use crate::ddl_batches::first_difference;
-use crate::fake_groups::{database, result_text, run_script};
 use crate::random_queries::first_disagreement;
+use crate::universe::{database, result_text, run_script};
 use crate::{access_paths, graph_patterns};
 use fuzz::postgres::{Answer, Pair, Server};
 use proto::plant::{Fault, plant_in_thread};
@@ -14,7 +14,7 @@ const SEEDS_MAX: u64 = 400;
 /// Returns the first of the seeds whose random queries have a wrong result. Each call has its own
 /// database, because a database keeps its plans.
 async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
-    let mut session = crate::fake_groups::database().await.1.session();
+    let mut session = crate::universe::database().await.1.session();
     fuzz::create(&mut session).await.expect("creates");
     fuzz::create_indexes(&mut session).await.expect("creates");
     for seed in seeds {

@@ -1,6 +1,6 @@
 //! `Database::prepare`, and the codes, subjects and positions of errors.
 
-use crate::fake_groups::{database, run_script};
+use crate::universe::{database, run_script};
 use sql::{Code, Database, Element, Error, Field, Params, Row, StatementKind, Type, Value, params};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Query profiles: the statistics for each step of a plan.
 
-use crate::fake_groups::{database, run_script, text};
+use crate::universe::{database, run_script, text};
 use sql::{ErrorKind, params};
 use txn::client::TimestampBound;
 

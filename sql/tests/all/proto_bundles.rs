@@ -1,6 +1,6 @@
 //! The proto bundle, and columns of protocol buffer types.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use sql::catalog::Statements;
 use sql::{Database, Session};
 use txn::client::TimestampBound;

@@ -1,6 +1,6 @@
 //! Compares the results of random queries with those of the naive evaluator.
 
-use crate::fake_groups::database;
+use crate::universe::database;
 use fuzz::relations::Relation;
 use fuzz::{Summary, examples, forms, functions};
 use sql::ErrorKind;
@@ -8,7 +8,7 @@ use std::ops::Range;
 
 #[tokio::test]
 async fn random_queries_have_the_right_answers() {
-    let mut session = crate::fake_groups::database().await.1.session();
+    let mut session = crate::universe::database().await.1.session();
     fuzz::create(&mut session).await.expect("creates");
     fuzz::create_indexes(&mut session).await.expect("creates");
     let mut all = Summary::default();
@@ -29,7 +29,7 @@ pub async fn first_disagreement(
     seeds: Range<u64>,
     is_wanted: impl Fn(&forms::Failure) -> bool,
 ) -> Option<forms::Failure> {
-    let mut session = crate::fake_groups::database().await.1.session();
+    let mut session = crate::universe::database().await.1.session();
     forms::create(&mut session).await.expect("creates");
     for seed in seeds {
         match forms::run(&mut session, seed).await.expect("fills") {
@@ -73,7 +73,7 @@ async fn the_examples_of_queries_and_changes_are_supported() {
 /// provoke this, a column that should be INT64 is declared as FLOAT64.
 #[tokio::test]
 async fn functions_with_other_values_for_columns_are_noticed() {
-    let mut session = crate::fake_groups::database().await.1.session();
+    let mut session = crate::universe::database().await.1.session();
     fuzz::create(&mut session).await.expect("creates");
     let damaged = functions::create().replace(" int64_0 INT64", " int64_0 FLOAT64");
     for statement in ["DROP TABLE calls", &damaged] {

@@ -1,6 +1,6 @@
 //! Roles: what sessions with a role can read and write.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use sql::{Database, ErrorKind, Mutation, MutationKind, Session, Value};
 use tables::read::Span;
 use txn::client::TimestampBound;

@@ -1,6 +1,6 @@
 //! Changes read all keys that follow from their values in one round trip, with the same results (W10).
 
-use crate::fake_groups::{self, result_text, run_script};
+use crate::universe::{self, result_text, run_script};
 use proto::NodeId;
 use proto::operation::Call;
 use rand::{RngExt, SeedableRng};
@@ -39,7 +39,9 @@ impl Network for Chained {
         })
     }
 
-    fn post(&self, _: NodeId, _: Call) {}
+    fn post(&self, node: NodeId, call: Call) {
+        self.groups.post(node, call);
+    }
 
     fn nodes(&self) -> Vec<NodeId> {
         self.groups.nodes()
@@ -47,7 +49,7 @@ impl Network for Chained {
 }
 
 async fn database() -> (Arc<Database>, Arc<AtomicU32>) {
-    let (groups, _) = fake_groups::groups();
+    let (groups, _) = universe::groups();
     let (clock, placement) = groups.clock_and_placement();
     let length = Arc::<AtomicU32>::default();
     let network = Arc::new(Chained { groups: groups.network(), length: length.clone() });

@@ -1,6 +1,6 @@
 //! A salvaged database whose catalog ends earlier than its rows (Y8).
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use proto::KeyRange;
 use proto::directory::is_of_system;
 use sql::Database;

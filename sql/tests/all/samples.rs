@@ -1,6 +1,6 @@
 //! The samples of tables: their storage, their refresh, and the plans that follow from them.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::{Database, Session};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ async fn fill(session: &mut Session, first: i64, last: i64) {
     run_script(session, &insert).await;
 }
 
-async fn analyzed(rows: i64) -> (Arc<crate::fake_groups::Groups>, Arc<Database>, u32) {
+async fn analyzed(rows: i64) -> (Arc<crate::universe::Groups>, Arc<Database>, u32) {
     let (groups, database) = database().await;
     let mut session = database.session();
     run_script(&mut session, TABLE).await;
@@ -91,7 +91,7 @@ async fn the_estimates_of_a_result_give_its_order_again_after_a_new_sample() {
         let result = session.run_parsed(parsed, &params).await.expect("runs");
         (
             result.estimates.clone().expect("has samples"),
-            crate::fake_groups::text(result).await.expect("reads"),
+            crate::universe::text(result).await.expect("reads"),
         )
     };
     let mut session = database.session();

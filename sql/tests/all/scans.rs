@@ -1,6 +1,6 @@
 //! The rows that a scan reads, and the planner's estimates.
 
-use crate::fake_groups::{database, result_text, run_script, text};
+use crate::universe::{database, result_text, run_script, text};
 use sql::{Database, Session};
 use std::sync::Arc;
 

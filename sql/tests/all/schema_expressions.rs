@@ -1,8 +1,8 @@
 //! Runs every function of the reference in the places that evaluate single rows: generated columns,
 //! `CHECK`, `DEFAULT` and `THEN RETURN`. Each result must be that of a query.
 
-use crate::fake_groups::{assert_answers, database, run_script};
 use crate::function_signatures::{TYPES, calls, column, create};
+use crate::universe::{assert_answers, database, run_script};
 use sql::declarations::{Declaration, listed};
 use sql::{ErrorKind, Row, Session};
 

@@ -1,7 +1,7 @@
 //! Several clients of the same database, each with its own cached schema and lease (S1). They must
 //! never write a row of a table that is not in use, or leave a child row without its parent.
 
-use crate::fake_groups::{Groups, History, Rng, written};
+use crate::universe::{Groups, History, Rng, written};
 use proto::KeyRange;
 use sql::catalog::timeline::Timeline;
 use sql::catalog::{Catalog, Record, Table};

@@ -1,8 +1,8 @@
 //! A schema change that fails leaves no trace (J12), and one that succeeds has one timestamp (J13).
 //! One process changes the schema, while another one with its own lease reads and writes.
 
-use crate::fake_groups::Groups;
-use crate::fake_groups::{result_text, run_script, text};
+use crate::universe::Groups;
+use crate::universe::{result_text, run_script, text};
 use sql::{Database, Error, ErrorKind, Options, Params};
 use std::cell::Cell;
 use std::sync::Arc;

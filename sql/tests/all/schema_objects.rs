@@ -1,6 +1,6 @@
 //! Views, named schemas and row deletion policies in the Rust API.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use sql::catalog::Statements;
 use sql::{Database, ErrorKind, Session, Type};
 use std::time::Duration;

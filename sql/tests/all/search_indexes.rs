@@ -1,6 +1,6 @@
 //! Search indexes: they change no answer, and a search reads only the rows under its term.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sql::Database;

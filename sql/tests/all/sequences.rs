@@ -1,6 +1,6 @@
 //! `GET_NEXT_SEQUENCE_VALUE` outside of `DEFAULT`.
 
-use crate::fake_groups::{groups, result_text, run_script};
+use crate::universe::{groups, result_text, run_script};
 use sql::{Database, Session};
 use std::collections::BTreeSet;
 

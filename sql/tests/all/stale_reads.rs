@@ -1,7 +1,7 @@
 //! Reads whose staleness bound allows several timestamps: which requests they send, and which rows
 //! and schema they see (R4, R6).
 
-use crate::fake_groups::{GROUPS, Groups, database, result_text, run_script};
+use crate::universe::{GROUPS, Groups, database, result_text, run_script};
 use sql::{Database, Session, Value, timestamp_text};
 use std::sync::Arc;
 use std::time::Duration;

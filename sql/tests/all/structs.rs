@@ -1,6 +1,6 @@
 //! STRUCT in the description of results, in plans and in parameters.
 
-use crate::fake_groups::{database, run_script};
+use crate::universe::{database, run_script};
 use sql::{Element, Field, Session, Struct, Type, Value, params};
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ async fn parameters_can_be_structs() {
 
 #[tokio::test]
 async fn a_parameter_can_be_a_struct_without_fields() {
-    let database = sql::Database::open(crate::fake_groups::groups().1).await.expect("opens");
+    let database = sql::Database::open(crate::universe::groups().1).await.expect("opens");
     let given = params(&[("r", Value::from(Struct::unnamed(Vec::new())))]);
     let (mut s, sql) = (database.session(), "SELECT @r IS NULL, @r IS NOT NULL");
     let result = s.execute_with(sql, &given).await.expect(sql);

@@ -1,6 +1,6 @@
 //! Subqueries that run once for each row of the outer query.
 
-use crate::fake_groups::{assert_answers, database, result_text, run_script};
+use crate::universe::{assert_answers, database, result_text, run_script};
 use sql::Session;
 
 const SCHEMA: &str = "

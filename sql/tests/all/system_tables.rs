@@ -1,6 +1,6 @@
 //! System tables that show the state of sessions, locks and statistics.
 
-use crate::fake_groups::{database, result_text, run_script, sorted, text};
+use crate::universe::{database, result_text, run_script, sorted, text};
 use proto::keys::Span;
 use proto::locks::{Lock, Locks, Wait};
 use proto::{KeyRange, TxnId};

@@ -1,6 +1,6 @@
 //! `TABLESAMPLE` draws a new sample for each query.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 
 #[tokio::test]
 async fn two_samples_differ() {

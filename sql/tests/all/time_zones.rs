@@ -1,6 +1,6 @@
 //! A database's default time zone, in parameters and in the catalog.
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::catalog::Statements;
 use sql::{Session, Value, params};
 use txn::client::TimestampBound;

@@ -1,6 +1,6 @@
 //! `STATEMENT_TIMEOUT`. A statement times out when the test calls `fire_alarm`.
 
-use crate::fake_groups::{ALARM, Groups, assert_answers, database, result_text, run_script};
+use crate::universe::{ALARM, Groups, assert_answers, database, result_text, run_script};
 use futures::FutureExt;
 use sql::{ErrorKind, ProfileStep, Result, ResultSet, Session, params};
 use std::sync::Arc;

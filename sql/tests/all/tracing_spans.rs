@@ -1,6 +1,6 @@
 //! The `tracing` spans for transactions and their attempts, and the warnings of background work.
 
-use crate::fake_groups::database;
+use crate::universe::database;
 use sql::catalog::store;
 use sql::{Error, Prefix, params};
 use std::io::{self, Write};

@@ -1,6 +1,6 @@
 //! Transactions, staleness, schema changes and the Rust API, tested on in-memory groups.
 
-use crate::fake_groups::{Groups, database, drop_table, groups, result_text, run_script};
+use crate::universe::{Groups, database, drop_table, groups, result_text, run_script};
 use proto::request::Receipt;
 use sql::catalog::store;
 use sql::{

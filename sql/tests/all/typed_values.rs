@@ -1,6 +1,6 @@
 //! The Rust values of FLOAT32, NUMERIC, JSON, UUID and ARRAY, in results and in parameters.
 
-use crate::fake_groups::{database, run_script};
+use crate::universe::{database, run_script};
 use sql::{Element, Row, Session, Type, Value, params};
 
 const SCHEMA: &str = "

@@ -1,7 +1,8 @@
-//! Databases and sessions on simulated groups.
+//! Databases and sessions on a real server, whose disk and clock are simulated.
 
 mod delays;
 mod groups;
+mod host;
 mod time;
 
 pub use delays::Rng;

@@ -1,6 +1,6 @@
 //! Vector indexes: their recall as rows change, their cost, and what they see (N1 to N9).
 
-use crate::fake_groups::{database, result_text, run_script};
+use crate::universe::{database, result_text, run_script};
 use sql::{Database, Session};
 use std::collections::BTreeSet;
 use std::sync::Arc;

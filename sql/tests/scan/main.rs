@@ -1,10 +1,11 @@
-//! Tests `sql::scan` on simulated groups.
+//! Tests `sql::scan` on a server in memory.
 
-#[path = "../all/fake_groups"]
+#[path = "../all/universe"]
 #[allow(dead_code, reason = "the tests of sessions use the rest")]
-mod fake_groups {
+mod universe {
     mod delays;
     mod groups;
+    mod host;
     mod time;
 
     pub use groups::*;
@@ -16,8 +17,8 @@ mod ranges;
 use sql::{Database, Session};
 use std::sync::Arc;
 
-async fn database() -> (Arc<fake_groups::Groups>, Arc<Database>) {
-    let (groups, client) = fake_groups::groups();
+async fn database() -> (Arc<universe::Groups>, Arc<Database>) {
+    let (groups, client) = universe::groups();
     (groups, Database::open(client).await.expect("opens"))
 }
 

@@ -1,7 +1,7 @@
 //! The pages that `sql::scan` reads, one partition at a time. The simulated groups return seven rows per
 //! page.
 
-use crate::fake_groups::{GROUPS, Groups};
+use crate::universe::{GROUPS, Groups};
 use crate::{database, run_script};
 use datafusion::arrow::array::RecordBatch;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};

@@ -1,43 +1,37 @@
-//! In-memory groups for this crate's tests. They share one versioned map, take no locks, and fail
-//! only when a test tells them to. The crates that depend on `sql` test with real groups.
+//! The groups of a real server, behind a network that a test can watch and disturb.
 //!
-//! Groups with [`Delays`] run in simulated time, for tests with concurrent clients. Their transactions
-//! are serializable: a commit aborts if a row that it read has changed.
+//! Groups with [`Delays`] run in simulated time, for tests with concurrent clients.
 
 use super::delays::Delays;
+use super::host::{Host, NODE};
 use super::time::{Clock, Time};
 use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{Either, select};
 use parking_lot::Mutex;
 use proto::locks::Locks;
-use proto::operation::{Call, Commit, Intent, Operation, Selection, Stage, Writes};
-use proto::ranges::LastRows;
-use proto::request::{Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody};
-use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId, stamp};
+use proto::operation::{Call, Operation, Selection};
+use proto::request::{Found, ReadAt, ReadSet, Reply, ReplyBody};
+use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, TxnId};
+use spanserver::Input;
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::network::{Network, Sent};
 use txn::client::{Client, ClientConfig, HashPlacement, Placement};
 
+pub use super::host::History;
+
 /// Number of data groups.
 pub const GROUPS: u32 = 4;
-/// How far back reads can go. Requests to change the retention have no effect.
-const RETENTION: Duration = Duration::from_secs(3_600);
-
-type Versions = BTreeMap<Timestamp, Option<Bytes>>;
-
-/// All versions of all rows.
-pub type History = BTreeMap<Key, Versions>;
+/// Pages are this small, so that scans have several. With delays, each would take simulated time.
+const PAGE_ROWS: u32 = 7;
 
 #[derive(Default)]
 struct State {
-    rows: History,
-    prepared: BTreeMap<(TxnId, GroupId), Writes>,
-    /// The portions of large transactions.
-    staged: BTreeMap<TxnId, Vec<Writes>>,
-    /// With delays: what each transaction has read, and found.
-    read: BTreeMap<TxnId, Vec<(GroupId, ReadSet, Found)>>,
+    /// The number of keys that each open commit writes in each of its participants.
+    prepared: BTreeMap<TxnId, Vec<usize>>,
     /// The number of commits whose timestamp violated its upper bound.
     late: u64,
     /// Whether such commits are aborted.
@@ -65,17 +59,18 @@ struct State {
     /// For each commit, the number of keys that it wrote in each of its groups.
     writes: Vec<Vec<usize>>,
     /// The reads of the data groups, while a test records them.
-    recorded: Option<Vec<(ReadSet, Found)>>,
+    recorded: Option<Vec<(Selection, Found)>>,
     /// The locks of group 1.
     locks: Locks,
 }
 
-/// An in-memory implementation of a universe's groups.
+/// A universe's groups.
 pub struct Groups {
     /// The clock of the groups and their clients.
     pub time: Arc<Time>,
     /// Without delays, the groups answer at once.
     pub delays: Option<Delays>,
+    host: Mutex<Host>,
     state: Mutex<State>,
     placement: HashPlacement,
 }
@@ -88,7 +83,9 @@ impl Groups {
             directory: sql::directory_of,
         };
         let state = Mutex::new(State { keeps_bounds, ..State::default() });
-        Arc::new(Groups { time: Time::new(delays.is_some()), delays, state, placement })
+        let time = Time::new(delays.is_some());
+        let host = Mutex::new(Host::new(count, time.clone()));
+        Arc::new(Groups { time, delays, host, state, placement })
     }
 
     /// Creates groups whose messages take up to `delay_us`. With `keeps_bounds`, a commit respects
@@ -106,7 +103,7 @@ impl Groups {
 
     /// Returns all versions of all rows.
     pub fn history(&self) -> History {
-        self.state.lock().rows.clone()
+        self.host.lock().history.clone()
     }
 
     /// Returns the number of commits whose timestamp violated its upper bound.
@@ -161,7 +158,7 @@ impl Groups {
 
     /// Returns a network with these groups.
     pub fn network(self: &Arc<Self>) -> Arc<dyn Network> {
-        Arc::new(FakeNetwork(self.clone()))
+        Arc::new(Wire(self.clone()))
     }
 
     /// Returns the kind of each snapshot request since the last call: `newest` for a read that
@@ -178,7 +175,7 @@ impl Groups {
     }
 
     /// Returns what the data groups are asked for during some work, and what they find.
-    pub async fn reads_of<T>(&self, work: impl Future<Output = T>) -> (T, Vec<(ReadSet, Found)>) {
+    pub async fn reads_of<T>(&self, work: impl Future<Output = T>) -> (T, Vec<(Selection, Found)>) {
         self.state.lock().recorded = Some(Vec::new());
         let result = work.await;
         (result, self.state.lock().recorded.take().unwrap_or_default())
@@ -189,25 +186,9 @@ impl Groups {
         self.state.lock().locks = locks;
     }
 
-    /// The safe time. Reads at or before it do not wait.
-    fn safe(&self) -> Timestamp {
-        let held = self.state.lock().safe;
-        held.unwrap_or_else(|| self.time.tick())
-    }
-
-    fn check_scan(&self, what: &ReadSet) -> Result<(), Error> {
-        let mut state = self.state.lock();
-        match (what, state.scans_left) {
-            (ReadSet::Range { .. }, Some(0)) => {
-                state.scans_left = None;
-                Err(Error::aborted("wounded, says the test"))
-            }
-            (ReadSet::Range { .. }, Some(left)) => {
-                state.scans_left = Some(left - 1);
-                Ok(())
-            }
-            _ => Ok(()),
-        }
+    /// Tells the server that a client has lost its connection.
+    pub fn disconnect(&self, client: u64) {
+        self.host.lock().run(vec![Input::ClientLeft(client)]);
     }
 
     /// Returns the number of key reads, range reads and commits, and resets the counters.
@@ -220,142 +201,55 @@ impl Groups {
 
     /// Returns the number of keys whose latest version is not a deletion.
     pub fn rows(&self) -> usize {
-        let state = self.state.lock();
-        state.rows.values().filter(|v| v.values().next_back().is_some_and(Option::is_some)).count()
+        let history = &self.host.lock().history;
+        history.values().filter(|row| row.values().next_back().is_some_and(Option::is_some)).count()
     }
 
     /// Whether a key with this prefix was ever written.
     pub fn has_written(&self, prefix: &Key) -> bool {
-        let state = self.state.lock();
-        state.rows.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
+        let history = &self.host.lock().history;
+        history.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
     }
 
-    fn read(&self, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
-        let mut state = self.state.lock();
-        state.reads += u64::from(matches!(what, ReadSet::Keys(_)));
-        state.scans += u64::from(matches!(what, ReadSet::Range { .. }));
-        let found = self.find(&state, group, at, what);
-        if let Some(recorded) = state.recorded.as_mut().filter(|_| group != GroupId::ROOT) {
-            recorded.push((what.clone(), found.clone()));
+    /// Answers a call to a group without a delay.
+    pub async fn answer(&self, mut call: Call) -> Result<Reply, Error> {
+        if let Some(body) = self.intercept(&mut call)? {
+            return Ok(Reply { ballot: Ballot::default(), body });
         }
-        found
+        let (group, operation) = (call.group, call.operation.clone());
+        if let Operation::Snapshot { what, .. } = &operation {
+            while group != GroupId::ROOT && is_scan(what) && self.state.lock().are_scans_held {
+                self.pause().await;
+            }
+        }
+        let reply = self.serve(call).await;
+        if let Operation::Commit(commit) = &operation
+            && commit.before == Some(Timestamp::MIN)
+        {
+            assert!(reply.is_err(), "no timestamp lies before the first");
+            return Err(Error::aborted("the test asked for it"));
+        }
+        let reply = reply?;
+        self.observe(group, &operation, &reply.body);
+        while matches!(operation, Operation::Commit(_)) && self.state.lock().are_receipts_held {
+            self.pause().await;
+        }
+        Ok(reply)
     }
 
-    /// Answers a selection with the plain reads of `read`. It ignores filters and reductions, which
-    /// only allow a group to send less.
-    fn select(
-        what: &Selection,
-        mut read: impl FnMut(ReadSet) -> Result<Found, Error>,
-    ) -> Result<Found, Error> {
-        let wanted = match what {
-            Selection::Plain(what) => return read(what.clone()),
-            Selection::Ranges(wanted) => wanted,
-        };
-        let mut forwards = |range, max_rows| match read(ReadSet::Range { range, max_rows })? {
-            Found::Page(page) => Ok::<_, Error>(page),
-            other => unreachable!("a range yields a page, not {other:?}"),
-        };
-        let mut page = Page::default();
-        for range in wanted.in_order() {
-            let room = wanted.rows - page.rows.len() as u32;
-            let part = if wanted.is_backward {
-                let mut last = LastRows::new(room as usize, usize::MAX);
-                let mut next = Some(range.start.clone());
-                while let Some(start) = next {
-                    let part = forwards(KeyRange { start, end: range.end.clone() }, u32::MAX)?;
-                    last.add(&part.rows);
-                    next = part.resume;
-                }
-                last.into_page()
-            } else {
-                forwards(range.clone(), room)?
+    /// Passes a call to the server, and waits for its reply.
+    async fn serve(&self, call: Call) -> Result<Reply, Error> {
+        let mut awaited = self.host.lock().call(call);
+        loop {
+            let pause = match self.delays {
+                Some(_) => self.time.sleep(self.host.lock().rest_us()).left_future(),
+                None => tokio::task::yield_now().right_future(),
             };
-            page.rows.append(part.rows);
-            let filling = page.rows.last().filter(|_| page.rows.len() >= wanted.rows as usize);
-            page.resume = part.resume.or(filling.map(|last| wanted.past(last.key)));
-            if page.resume.is_some() {
-                break;
+            if let Either::Left((result, _)) = select(&mut awaited, pin!(pause)).await {
+                return result.expect("the server keeps its callers");
             }
+            self.host.lock().run(Vec::new());
         }
-        Ok(Found::Page(wanted.finish(page)))
-    }
-
-    fn find(&self, state: &State, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
-        let newest = |versions: &Versions| {
-            let (written, value) = versions.range(..=at).next_back()?;
-            Some((*written, value.clone()?))
-        };
-        match what {
-            ReadSet::Keys(keys) => {
-                let rows = &state.rows;
-                Found::Values(keys.iter().map(|key| newest(rows.get(key)?)).collect())
-            }
-            ReadSet::Range { range, max_rows } => {
-                Found::Page(self.page(&state.rows, group, range, *max_rows, newest))
-            }
-            ReadSet::Size(range) => {
-                let rows = state.rows.iter().filter(|(key, _)| {
-                    range.contains(key) && self.placement.group_of(key) == group
-                });
-                let bytes = |(key, versions): (&Key, &Versions)| {
-                    let values = versions.values().flatten().map(Bytes::len).sum::<usize>();
-                    (key.len() + values) as u64
-                };
-                Found::Size(rows.map(bytes).sum())
-            }
-            ReadSet::History { range, after, .. } => {
-                let rows = state.rows.iter().filter(|(key, _)| range.contains(key));
-                let versions = rows.flat_map(|(key, versions)| {
-                    versions.range(after.next()..=at).map(|(at, value)| proto::keys::Version {
-                        key: key.clone(),
-                        at: *at,
-                        value: value.clone(),
-                    })
-                });
-                Found::History(proto::keys::Versions {
-                    versions: versions.collect(),
-                    ..Default::default()
-                })
-            }
-            ReadSet::Cuts { .. } if !state.are_ranges_cut => Found::Cuts(Vec::new()),
-            ReadSet::Cuts { range, parts } => {
-                let is_inside =
-                    |key: &&Key| range.contains(key) && self.placement.group_of(key) == group;
-                let keys: Vec<&Key> = state.rows.keys().filter(is_inside).collect();
-                let cut = |part: usize| -> Option<Key> {
-                    keys.get(keys.len() * part / *parts as usize).map(|key| Key::clone(key))
-                };
-                Found::Cuts((1..*parts as usize).filter_map(cut).collect())
-            }
-        }
-    }
-
-    fn page(
-        &self,
-        rows: &History,
-        group: GroupId,
-        range: &KeyRange,
-        max_rows: u32,
-        newest: impl Fn(&Versions) -> Option<(Timestamp, Bytes)>,
-    ) -> Page {
-        let mut page = Page::default();
-        for (key, versions) in rows.range(range.start.clone()..) {
-            if !range.contains(key) {
-                break;
-            }
-            if self.placement.group_of(key) != group {
-                continue;
-            }
-            let Some((written, value)) = newest(versions) else { continue };
-            // Keep pages small, so that the tests exercise multi-page scans. With delays, each
-            // page would take simulated time.
-            if self.delays.is_none() && page.rows.len() >= max_rows.min(7) as usize {
-                page.resume = Some(key.clone());
-                break;
-            }
-            page.rows.push(key, &value, written);
-        }
-        page
     }
 
     /// Lets other tasks run.
@@ -366,139 +260,109 @@ impl Groups {
         }
     }
 
-    async fn commit(&self, group: GroupId, commit: Commit) -> Result<ReplyBody, Error> {
-        let Commit { txn, writes, participants, before, .. } = commit;
-        let missing =
-            |state: &State| participants.iter().any(|p| !state.prepared.contains_key(&(txn, *p)));
-        while missing(&self.state.lock()) {
-            self.pause().await;
-        }
-        let mut state = self.state.lock();
-        let mut all = state.staged.remove(&txn).unwrap_or_default();
-        all.extend(participants.iter().filter_map(|p| state.prepared.remove(&(txn, *p))));
-        all.push(writes);
-        self.validate(&mut state, txn, &all)?;
-        let timestamp = self.time.tick();
-        if before.is_some_and(|before| timestamp >= before) {
-            state.late += 1;
-            if state.keeps_bounds {
-                return Err(Error::aborted("it passed its latest timestamp"));
-            }
-        }
-        state.commits += 1;
-        state.writes.push(all.iter().map(|writes| writes.rows.len()).collect());
-        for Writes { mut rows, stamps, .. } in all {
-            stamp::fill(&mut rows, &stamps, timestamp);
-            for write in rows {
-                state.rows.entry(write.key).or_default().insert(timestamp, write.value);
-            }
-        }
-        Ok(ReplyBody::Committed(Receipt::plain(timestamp, group)))
-    }
-
-    fn validate(&self, state: &mut State, txn: TxnId, all: &[Writes]) -> Result<(), Error> {
-        let read = state.read.remove(&txn).unwrap_or_default();
-        if state.aborts > 0 {
-            state.aborts -= 1;
-            return Err(Error::aborted("the test asked for it"));
-        }
-        let has_row = |key: &Key| {
-            let versions = state.rows.get(key).and_then(|versions| versions.values().next_back());
-            versions.is_some_and(Option::is_some)
-        };
-        for writes in all {
-            if writes.check()?.iter().any(has_row) {
-                return Err(Error::aborted("a key has a row"));
-            }
-        }
-        if read
-            .iter()
-            .any(|(group, what, found)| self.find(state, *group, Timestamp::MAX, what) != *found)
-        {
-            return Err(Error::aborted("a row that it read has changed"));
-        }
-        Ok(())
-    }
-
-    async fn snapshot(
-        &self,
-        group: GroupId,
-        at: ReadAt,
-        what: &Selection,
-    ) -> Result<ReplyBody, Error> {
-        let waits = group != GroupId::ROOT && is_scan(what);
-        while waits && self.state.lock().are_scans_held {
-            self.pause().await;
-        }
-        let (at, kind) = match at {
-            ReadAt::Exactly(at) => (at, "at"),
-            ReadAt::Newest { at_least } => (at_least.max(self.safe()), "newest"),
-        };
-        self.state.lock().snapshot_requests.push(kind);
-        self.state.lock().root_reads += u64::from(group == GroupId::ROOT);
-        let horizon = self.time.tick().minus(RETENTION);
-        if at < horizon {
-            return Err(Error::SnapshotTooOld { at, horizon });
-        }
-        // Later writes get later timestamps.
-        while self.delays.is_some() && self.time.tick() <= at {}
-        let found = Groups::select(what, |what| Ok(self.read(group, at, &what)))?;
-        Ok(ReplyBody::Snapshot { at, found })
-    }
-
-    /// Answers a call to a group at once.
-    pub async fn answer(&self, Call { group, operation, .. }: Call) -> Result<Reply, Error> {
-        let body = match operation {
+    /// Changes a call as the test has asked, or answers it in place of the server.
+    fn intercept(&self, call: &mut Call) -> Result<Option<ReplyBody>, Error> {
+        let state = &mut *self.state.lock();
+        match &mut call.operation {
             Operation::Read(read) => {
-                let found = Groups::select(&read.what, |what| {
-                    self.check_scan(&what)?;
-                    let found = self.read(group, Timestamp::MAX, &what);
-                    if self.delays.is_some() {
-                        let mut state = self.state.lock();
-                        state.read.entry(read.txn).or_default().push((group, what, found.clone()));
+                self.shorten(&mut read.what);
+                if is_scan(&read.what)
+                    && let Some(left) = state.scans_left
+                {
+                    state.scans_left = left.checked_sub(1);
+                    if left == 0 {
+                        return Err(Error::aborted("wounded, says the test"));
                     }
-                    Ok(found)
-                })?;
-                ReplyBody::Read { found, ahead: Timestamp::MIN }
+                }
             }
-            Operation::Snapshot { at, what } => self.snapshot(group, at, &what).await?,
+            Operation::Snapshot { at, what } => {
+                self.shorten(what);
+                state.root_reads += u64::from(call.group == GroupId::ROOT);
+                state.snapshot_requests.push(if let ReadAt::Exactly(_) = at {
+                    "at"
+                } else {
+                    "newest"
+                });
+                if let (ReadAt::Newest { at_least }, Some(safe)) = (*at, state.safe) {
+                    *at = ReadAt::Exactly(at_least.max(safe));
+                }
+                if let (ReadAt::Exactly(at), Selection::Plain(ReadSet::Cuts { range, parts })) =
+                    (*at, what)
+                    && state.are_ranges_cut
+                {
+                    let found = Found::Cuts(self.cuts(call.group, range, *parts as usize));
+                    return Ok(Some(ReplyBody::Snapshot { at, found }));
+                }
+            }
             Operation::SafeTime { .. } => {
-                self.state.lock().snapshot_requests.push("safe");
-                ReplyBody::SafeTime(self.safe())
+                state.snapshot_requests.push("safe");
+                return Ok(state.safe.map(ReplyBody::SafeTime));
             }
             Operation::Prepare(prepare) => {
-                self.state.lock().prepared.insert((prepare.txn, group), prepare.writes);
-                ReplyBody::Done
+                state.prepared.entry(prepare.txn).or_default().push(prepare.writes.rows.len());
+            }
+            Operation::Commit(commit) if state.aborts > 0 => {
+                state.aborts -= 1;
+                commit.before = Some(Timestamp::MIN);
             }
             Operation::Commit(commit) => {
-                let reply = self.commit(group, commit).await?;
-                while self.state.lock().are_receipts_held {
-                    self.pause().await;
-                }
-                reply
+                state.late +=
+                    u64::from(commit.before.is_some_and(|before| self.time.tick() >= before));
+                commit.before = commit.before.filter(|_| state.keeps_bounds);
             }
-            Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Retain(_) => {
-                ReplyBody::Done
+            Operation::Locks { .. }
+                if call.group == GroupId(1) && state.locks != Locks::default() =>
+            {
+                return Ok(Some(ReplyBody::Locks(state.locks.clone())));
             }
-            Operation::Stage(Stage { txn, writes, intent: Intent::Store(_), .. }) => {
-                self.state.lock().staged.entry(txn).or_default().push(writes);
-                ReplyBody::Done
+            Operation::Status if call.group.0 > self.placement.groups => {
+                return Err(Error::StaleRoute { descriptor: None });
             }
-            // These groups take no locks.
-            Operation::Stage(Stage { intent: Intent::Lock, .. }) | Operation::Release(..) => {
-                ReplyBody::Done
-            }
-            // These groups keep no outcomes. The commit itself reports its own.
-            Operation::Resolve { .. } => std::future::pending().await,
-            Operation::Locks { .. } if group.0 == 1 => {
-                ReplyBody::Locks(self.state.lock().locks.clone())
-            }
-            Operation::Locks { .. } => ReplyBody::Locks(Locks::default()),
-            Operation::Status if group.0 <= self.placement.groups => ReplyBody::Done, // the group exists
-            Operation::Status => return Err(Error::StaleRoute { descriptor: None }),
-            other => unreachable!("not asked by these tests: {other:?}"),
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn shorten(&self, what: &mut Selection) {
+        let rows = match what {
+            Selection::Plain(ReadSet::Range { max_rows, .. }) => max_rows,
+            Selection::Ranges(read) => &mut read.rows,
+            Selection::Plain(_) => return,
         };
-        Ok(Reply { ballot: Ballot::default(), body })
+        if self.delays.is_none() {
+            *rows = PAGE_ROWS.min(*rows);
+        }
+    }
+
+    /// Divides a range into parts with as many keys each. A server divides only large ones.
+    fn cuts(&self, group: GroupId, range: &KeyRange, parts: usize) -> Vec<Key> {
+        let history = &self.host.lock().history;
+        let is_inside = |key: &&Key| range.contains(key) && self.placement.group_of(key) == group;
+        let keys = Vec::from_iter(history.keys().filter(is_inside));
+        (1..parts)
+            .filter_map(|part| Some(Key::clone(keys.get(keys.len() * part / parts)?)))
+            .collect()
+    }
+
+    /// Counts and records a call that has succeeded.
+    fn observe(&self, group: GroupId, operation: &Operation, body: &ReplyBody) {
+        let state = &mut *self.state.lock();
+        let (what, found) = match (operation, body) {
+            (Operation::Read(read), ReplyBody::Read { found, .. }) => (&read.what, found),
+            (Operation::Snapshot { what, .. }, ReplyBody::Snapshot { found, .. }) => (what, found),
+            (Operation::Commit(commit), _) => {
+                let mut keys = state.prepared.remove(&commit.txn).unwrap_or_default();
+                keys.push(commit.writes.rows.len());
+                state.commits += 1;
+                return state.writes.push(keys);
+            }
+            _ => return,
+        };
+        state.reads += u64::from(matches!(what, Selection::Plain(ReadSet::Keys(_))));
+        state.scans += u64::from(is_scan(what));
+        if let Some(recorded) = state.recorded.as_mut().filter(|_| group != GroupId::ROOT) {
+            recorded.push((what.clone(), found.clone()));
+        }
     }
 }
 
@@ -507,9 +371,9 @@ pub fn is_scan(what: &Selection) -> bool {
     matches!(what, Selection::Plain(ReadSet::Range { .. }) | Selection::Ranges(_))
 }
 
-struct FakeNetwork(Arc<Groups>);
+struct Wire(Arc<Groups>);
 
-impl Network for FakeNetwork {
+impl Network for Wire {
     fn send(&self, _: NodeId, call: Call) -> Sent {
         let groups = self.0.clone();
         Box::pin(async move {
@@ -522,10 +386,12 @@ impl Network for FakeNetwork {
         })
     }
 
-    fn post(&self, _: NodeId, _: Call) {}
+    fn post(&self, _: NodeId, call: Call) {
+        drop(self.0.host.lock().call(call));
+    }
 
     fn nodes(&self) -> Vec<NodeId> {
-        vec![NodeId(1)]
+        vec![NODE]
     }
 }
 
@@ -536,7 +402,7 @@ pub fn groups() -> (Arc<Groups>, Client) {
 
 /// Creates the root group, `count` data groups, and a client.
 pub fn data_groups(count: u32) -> (Arc<Groups>, Client) {
-    let groups = Groups::new(count, None, false);
+    let groups = Groups::new(count, None, true);
     let client = groups.client(1);
     (groups, client)
 }
