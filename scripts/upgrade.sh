@@ -76,12 +76,29 @@ settle() {
     done
 }
 
+# Each release replaces the other's index, and then adds a row. The other must find all rows in the new index.
+rounds=0
+change_schema() {
+    local writer reader=$new found
+    for writer in "$old" "$new"; do
+        rounds=$((rounds + 1))
+        "$writer" sql --connect "$all" -e "CREATE TABLE IF NOT EXISTS rounds (id INT64, n INT64) PRIMARY KEY (id);
+            DROP INDEX IF EXISTS round_$((rounds - 1));
+            CREATE UNIQUE INDEX round_$rounds ON rounds (n);
+            INSERT INTO rounds (id, n) VALUES ($rounds, $rounds)" >>"$work/schema.log" 2>&1 || die "a schema change has failed"
+        found=$("$reader" sql --connect "$all" --format csv -e "SELECT COUNT(n) FROM rounds@{FORCE_INDEX=round_$rounds}" | tail -n 1)
+        [ "$found" = "$rounds" ] || die "index round_$rounds has $found of $rounds rows"
+        reader=$old
+    done
+}
+
 # replace NODE PROGRAM
 replace() {
     kill "${servers[$1]}"
     wait "${servers[$1]}" || die "n$1 has not stopped cleanly"
     start "$1" "$2" --join "$all"
     settle
+    change_schema
     say "n$1 runs $("$2" --version | head -n 1)"
 }
 
