@@ -104,6 +104,8 @@ pub struct RowReader {
     parser: CellParser,
     /// The number of rows so far.
     count: i64,
+    /// Whether a row of spaces is a row.
+    keeps_spaces: bool,
 }
 
 impl RowReader {
@@ -113,7 +115,7 @@ impl RowReader {
         let columns = input.columns.clone();
         let rows = input.rows()?;
         let parser = CellParser::new(input, rows.remarks.clone());
-        Ok(RowReader { rows, columns, parser, count: 0 })
+        Ok(RowReader { rows, columns, parser, count: 0, keeps_spaces: input.format.is_named })
     }
 
     /// Returns the next row, or `None` at the end of the file.
@@ -122,7 +124,8 @@ impl RowReader {
     /// The file cannot be read, or a row does not fit the table.
     pub fn next(&mut self) -> Result<Option<FileRow>, ReadError> {
         while let Some(row) = self.rows.next()? {
-            if !row.is_blank() {
+            let has_spaces = || row.cells.iter().any(|cell| !cell.text.is_empty());
+            if !row.is_blank() || self.keeps_spaces && has_spaces() {
                 return self.convert(row).map(Some);
             }
             let is_key = |column: &usize| self.columns.targets[*column].in_key;
@@ -132,6 +135,8 @@ impl RowReader {
             }
             if row.cells.spans.len() > 1 {
                 self.rows.remarks.add(ONLY_SEPARATORS, row.line);
+            } else if has_spaces() {
+                self.rows.remarks.add("skipped, because it has only spaces", row.line);
             }
         }
         Ok(None)

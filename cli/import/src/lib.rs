@@ -157,6 +157,11 @@ impl Options {
         self.loading.format.places = names;
     }
 
+    /// Notes that the statement has named the format CSV.
+    pub fn name_format(&mut self) {
+        self.loading.format.is_named = true;
+    }
+
     /// Whether the import creates its table.
     pub fn creates(&self) -> bool {
         self.loading.create

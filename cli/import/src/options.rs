@@ -50,6 +50,9 @@ pub struct Format {
     /// Whether a row may lack its last cells.
     #[arg(skip)]
     pub completes_rows: bool,
+    /// Whether the user has named the format, so that every line that can be a row is one.
+    #[arg(skip)]
+    pub is_named: bool,
     #[command(flatten)]
     pub value_format: ValueFormat,
 }

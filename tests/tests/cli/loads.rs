@@ -187,6 +187,17 @@ fn a_row_that_looks_like_a_header_returns_or_is_refused() {
 }
 
 #[test]
+fn copy_with_a_named_format_reads_each_line_that_can_be_a_row() {
+    let universe =
+        Universe::with(1, "CREATE TABLE t (k STRING(MAX), v STRING(MAX)) PRIMARY KEY (k)");
+    universe.file("rows.csv", "k,v\nx,y\nk,v\n , \n");
+    script(&universe, "COPY t FROM 'rows.csv' (FORMAT csv, HEADER true);").ok();
+    assert_eq!(universe.query("SELECT COUNT(*) FROM t"), ["3"]);
+    universe.file("titled.csv", "z,\nk,v\na,b\n");
+    script(&universe, "COPY t FROM 'titled.csv' (FORMAT csv);").fails(&["line 1 above it"]);
+}
+
+#[test]
 fn an_export_returns_without_a_table_or_is_refused() {
     let universe = Universe::new(1);
     let queries = [
@@ -195,6 +206,8 @@ fn an_export_returns_without_a_table_or_is_refused() {
         "SELECT v FROM UNNEST(['a|b', ' ', 'e|f', 'g|h']) AS v",
         "SELECT 'a;b' AS `x;1`, 'c;d' AS `y;2`",
         "SELECT v, v AS w FROM UNNEST(['a', ' ', 'b']) AS v",
+        "SELECT 'a;b' AS `a;b`, 'c' AS c",
+        "SELECT 'c' AS `a,b`, 'a,b' AS c",
     ];
     for file in ["t.csv", "t.tsv"] {
         let exports = |query: &str| {

@@ -18,21 +18,18 @@ pub enum Reader {
     Tabs,
 }
 
-/// Which cells of a line get quotes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Quotes {
-    /// Those that CSV requires, and empty strings.
-    Needed,
-    /// Also the first other cell, which tells a row from a repeated header.
-    OneMore,
-    /// Also those from which an import would detect a wrong layout.
-    Misleading,
+impl Reader {
+    fn separator(self) -> char {
+        if self == Reader::Tabs { '\t' } else { ',' }
+    }
 }
 
 /// Prints the column names.
 pub fn write_header(out: &mut dyn Write, headings: &[Heading], reader: Reader) -> io::Result<()> {
-    let cells = headings.iter().map(|heading| Some(as_text(heading.name.clone(), reader)));
-    write_line(out, cells, reader, Quotes::Misleading)
+    let names =
+        Vec::from_iter(headings.iter().map(|heading| as_text(heading.name.clone(), reader)));
+    let quotes = Vec::from_iter(names.iter().map(|name| CopyFile::is_misread_bare(name)));
+    write_line(out, names.into_iter().map(Some), reader, &quotes)
 }
 
 /// Whether each cell of a row has the name of a column, so that an import would doubt the row.
@@ -56,18 +53,10 @@ pub fn write_row(
         number if is_finite_number(number) => Some(number.to_string()),
         other => Some(as_text(other.to_string(), reader)),
     };
-    let is_blank = |value: &Value| match value {
-        Value::String(text) => text.trim().is_empty(),
-        other => other.is_null(),
-    };
-    let quotes = if looks_like_header(row, headings) {
-        Quotes::OneMore
-    } else if row.len() == 1 || row.iter().all(is_blank) {
-        Quotes::Misleading
-    } else {
-        Quotes::Needed
-    };
-    write_line(out, row.iter().map(cell), reader, quotes)
+    let cells = Vec::from_iter(row.iter().map(cell));
+    let names = Vec::from_iter(headings.iter().map(|heading| &heading.name[..]));
+    let quotes = CopyFile::extra_quotes(&names, &cells, reader.separator());
+    write_line(out, cells.into_iter(), reader, &quotes)
 }
 
 fn is_finite_number(value: &Value) -> bool {
@@ -128,15 +117,15 @@ pub fn check_no_formula(value: &Value, column: &str, row: u64) -> io::Result<()>
     )))
 }
 
-/// Prints cells. `None` stands for NULL and becomes an empty cell.
+/// Prints cells. `None` stands for NULL and becomes an empty cell. `extra_quotes` says which cells
+/// get quotes although they need none.
 fn write_line(
     out: &mut dyn Write,
     cells: impl Iterator<Item = Option<String>>,
     reader: Reader,
-    quotes: Quotes,
+    extra_quotes: &[bool],
 ) -> io::Result<()> {
-    let mut adds_quotes = quotes == Quotes::OneMore;
-    let separator = if reader == Reader::Tabs { '\t' } else { ',' };
+    let separator = reader.separator();
     for (column, cell) in cells.enumerate() {
         if column > 0 {
             out.write_all(&[separator as u8])?;
@@ -144,11 +133,8 @@ fn write_line(
         let Some(cell) = cell else { continue };
         // Some spreadsheets also begin a new cell after a semicolon or a tab.
         let splits = reader == Reader::Spreadsheet && cell.contains([';', '\t']);
-        let needs_quotes = splits
-            || cell.is_empty()
-            || cell.contains([separator, '"', '\n', '\r'])
-            || quotes == Quotes::Misleading && CopyFile::is_misread_bare(&cell);
-        if needs_quotes || std::mem::take(&mut adds_quotes) {
+        let needs_quotes = splits || cell.is_empty() || cell.contains([separator, '"', '\n', '\r']);
+        if needs_quotes || extra_quotes.get(column) == Some(&true) {
             write!(out, "\"{}\"", cell.replace('"', "\"\""))?;
         } else {
             out.write_all(cell.as_bytes())?;

@@ -25,6 +25,8 @@ pub struct DelimitedRows {
     is_sheet: bool,
     is_for_new_table: bool,
     completes_rows: bool,
+    /// See [`Format::is_named`](crate::options::Format::is_named).
+    is_format_named: bool,
     /// Whether a quote may be an ordinary character, as in most files with tabs.
     doubts_quotes: bool,
     /// The line breaks inside the cells of a sheet so far. They do not start a row.
@@ -67,6 +69,7 @@ impl DelimitedRows {
             is_sheet,
             is_for_new_table: format.value_format.is_for_new_table,
             completes_rows: format.completes_rows,
+            is_format_named: format.is_named,
             doubts_quotes: layout.dialect.delimiter == b'\t' && format.quote.is_none(),
             breaks: layout.header.as_ref().map_or(0, Record::breaks),
             has_hashes: false,
@@ -83,7 +86,9 @@ impl DelimitedRows {
         let Some(header) = &self.layout.header else { return Ok(()) };
         let is_row = |line: &Record| {
             let filled = line.cells.filled();
-            (2 * filled > line.cells.spans.len() || filled >= header.cells.filled())
+            (2 * filled > line.cells.spans.len()
+                || filled >= header.cells.filled()
+                || self.is_format_named && filled > 0)
                 && self.may_be_row(line)
         };
         let has_data = |line: &&Record| line.cells.iter().next().is_some_and(is_data);
@@ -138,6 +143,15 @@ impl DelimitedRows {
 
     pub fn next(&mut self, remarks: &Remarks) -> Result<Option<RawRow>, ReadError> {
         self.layout.comments.drain(..).for_each(|line| remarks.add(COMMENT, line));
+        for title in std::mem::take(&mut self.layout.above) {
+            if title.cells.filled() > 0
+                && title.cells.spans.len() > 1
+                && !self.is_for_new_table
+                && self.may_be_row(&title)
+            {
+                remarks.add("skipped as a title, because it lies above the header", title.line);
+            }
+        }
         loop {
             let mut record = match self.records.next() {
                 Ok(Some(record)) => record,
@@ -301,16 +315,21 @@ impl DelimitedRows {
             .all(|(a, b)| bare(a.text) == b.text.trim());
         let is_marked =
             both[0] != both[1] && both.iter().any(|of| of.contains(&true) && of.contains(&false));
-        if (header.cells.filled() == 1 || is_marked) && self.may_be_row(record) {
+        if (header.cells.filled() == 1 || is_marked || self.is_format_named)
+            && self.may_be_row(record)
+        {
             remarks.add("read as a row, although it equals the header", record.line);
             return Ok(false);
         }
         if record.cells.iter().zip(header.cells.iter()).all(is_same) {
-            if (!is_exact || both[0] != both[1]) && self.may_be_row(record) {
+            // An export cannot mark the row if all its cells need quotes.
+            let separator = char::from(self.layout.dialect.delimiter);
+            let lacks_mark =
+                record.cells.iter().all(|cell| cell.text.contains([separator, '"', '\n', '\r']));
+            if (!is_exact || both[0] != both[1] || lacks_mark) && self.may_be_row(record) {
                 return Err(ReadError::File(format!(
-                    "line {0} can be a row, or the header in another spelling\n\
-                     Hint: put quotes around only the first cell of a row; --omit-lines {0} leaves \
-                     it out",
+                    "line {0} can be a row, or the header again\n\
+                     Hint: \\copy … csv header reads it as a row; --omit-lines {0} leaves it out",
                     record.line
                 )));
             }

@@ -178,6 +178,9 @@ async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError
         }
         if request.form == Form::DuckDb {
             options.set_places(places);
+            if options::names_csv(written) {
+                options.name_format();
+            }
         }
         if options.needs_batches() {
             return import_with(shell, &options).await;

@@ -65,6 +65,12 @@ pub fn layout(form: Form, path: &str, written: &str) -> Result<Layout, ShellErro
     delimited(&format!("({})", all.join(", ")), has_own_texts, format.is_none() && named.is_some())
 }
 
+/// Whether a list of options has `FORMAT csv`.
+pub fn names_csv(written: &str) -> bool {
+    let mut list = listed(written).into_iter().flatten();
+    list.any(|(name, value)| name == "format" && unquoted(value).eq_ignore_ascii_case("csv"))
+}
+
 /// Translates DuckDB's options into those of an import. Returns `None` for PostgreSQL's formats.
 pub fn import_flags(written: &str) -> Result<Option<Vec<String>>, ShellError> {
     let Some(list) = listed(written) else { return Ok(None) };

@@ -58,21 +58,33 @@ impl CopyFile {
         }
     }
 
-    /// Appends a row whose values are texts already. If it looks like the header, its first cell gets
-    /// quotes, so that an import does not skip it.
+    /// Which cells of a row get quotes that CSV does not require, so that an import reads the row as it
+    /// is. `names` are those in the header, if the file has one.
+    pub fn extra_quotes(names: &[&str], cells: &[Option<String>], separator: char) -> Vec<bool> {
+        let texts = || cells.iter().map(|cell| cell.as_deref().unwrap_or_default());
+        let is_name = |text: &str| names.iter().any(|name| name.eq_ignore_ascii_case(text.trim()));
+        if cells.len() == 1 || texts().all(|text| text.trim().is_empty()) {
+            return texts().map(Self::is_misread_bare).collect();
+        }
+        if !texts().all(is_name) {
+            return Vec::new();
+        }
+        // The row has the quotes of the header, except in one cell.
+        let needs_quotes = |text: &str| text.contains([separator, '"', '\n', '\r']);
+        let quotes = names.iter().map(|name| needs_quotes(name) || Self::is_misread_bare(name));
+        let mut quotes = Vec::from_iter(quotes);
+        if let Some(free) = texts().position(|text| !needs_quotes(text)) {
+            quotes[free] ^= true;
+        }
+        quotes
+    }
+
+    /// Appends a row whose values are texts already.
     pub fn write_row(&self, to: &mut Vec<u8>, columns: &[Field], texts: Vec<Option<String>>) {
-        let is_name = |text: &Option<String>| {
-            let text = text.as_deref().unwrap_or_default().trim();
-            columns.iter().any(|column| column.name.eq_ignore_ascii_case(text))
-        };
-        let is_like_header = self.0.has_header && texts.len() > 1 && texts.iter().all(is_name);
-        let is_blank = texts.iter().flatten().all(|text| text.trim().is_empty());
-        let may_mislead = self.0.has_header && (is_blank || texts.len() == 1);
+        let names = columns.iter().filter(|_| self.0.has_header).map(|column| &column.name[..]);
+        let extra = Self::extra_quotes(&Vec::from_iter(names), &texts, self.0.delimiter.into());
         let cells = texts.into_iter().zip(columns).enumerate().map(|(index, (text, column))| {
-            let is_forced = is_named(&self.0.force_quote, &column.name)
-                || is_like_header && index == 0
-                || may_mislead && text.as_ref().is_some_and(|text| Self::is_misread_bare(text));
-            (text, is_forced)
+            (text, extra.get(index) == Some(&true) || is_named(&self.0.force_quote, &column.name))
         });
         encode::line(to, cells, &self.0);
     }
