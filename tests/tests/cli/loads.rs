@@ -198,6 +198,26 @@ fn copy_with_a_named_format_reads_each_line_that_can_be_a_row() {
 }
 
 #[test]
+fn the_first_row_of_a_file_without_a_header_returns() {
+    let universe = Universe::with(1, "CREATE TABLE t (v STRING(MAX))");
+    let named = "(FORMAT csv, HEADER false)";
+    let firsts = ["' '", "'Doe, Jane'", "'sep=;'", "'sep=:'", r"'\ufeffx'"];
+    let cases = firsts.into_iter().flat_map(|first| [(first, named), (first, "(HEADER false)")]);
+    let mut trips = String::new();
+    for (first, options) in cases.chain([("NULL", named)]) {
+        trips += &format!(
+            "COPY (SELECT v FROM UNNEST([{first}, 'y']) AS v) TO 't.csv' {options};
+            DELETE FROM t WHERE TRUE; COPY t FROM 't.csv' {options};
+            SELECT IF(COUNT(*) = 2 AND COUNTIF(v IS NOT DISTINCT FROM {first}) = 1, 1, ERROR('lost')) FROM t;\n"
+        );
+    }
+    script(&universe, &trips).ok();
+    universe.file("spaces.csv", " \nx\n \n");
+    script(&universe, &format!("DELETE FROM t WHERE TRUE; COPY t FROM 'spaces.csv' {named};")).ok();
+    assert_eq!(universe.query("SELECT COUNT(*) FROM t"), ["3"]);
+}
+
+#[test]
 fn an_export_returns_without_a_table_or_is_refused() {
     let universe = Universe::new(1);
     let queries = [

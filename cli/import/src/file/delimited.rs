@@ -88,7 +88,7 @@ impl DelimitedRows {
             let filled = line.cells.filled();
             (2 * filled > line.cells.spans.len()
                 || filled >= header.cells.filled()
-                || self.is_format_named && filled > 0)
+                || self.is_format_named && !line.raw.trim_end_matches(['\r', '\n']).is_empty())
                 && self.may_be_row(line)
         };
         let has_data = |line: &&Record| line.cells.iter().next().is_some_and(is_data);
@@ -329,7 +329,7 @@ impl DelimitedRows {
             if (!is_exact || both[0] != both[1] || lacks_mark) && self.may_be_row(record) {
                 return Err(ReadError::File(format!(
                     "line {0} can be a row, or the header again\n\
-                     Hint: \\copy … csv header reads it as a row; --omit-lines {0} leaves it out",
+                     Hint: COPY … (FORMAT csv, HEADER) reads it as a row; --omit-lines {0} leaves it out",
                     record.line
                 )));
             }

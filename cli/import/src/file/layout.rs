@@ -69,14 +69,21 @@ impl Head {
         let mut lines = Vec::new();
         let mut marked = None;
         let mut with_hash = 0;
+        // The user has said what the first line is.
+        let is_exact = format.is_named && (format.header || format.no_header);
         while lines.len() < with_hash + HEAD_LINES
             && let Some(line) = source.read_line().map_err(unreadable)?
         {
-            let separator = separator_line(line.content()).filter(|_| lines.is_empty());
+            // Without a header, quotes make the line a row.
+            let may_mark =
+                lines.is_empty() && !is_exact && !(format.no_header && line.text.starts_with('"'));
+            let separator = separator_line(line.content()).filter(|_| may_mark);
             marked = marked.or(separator);
-            if separator.is_none() && !(lines.is_empty() && line.content().trim().is_empty()) {
+            let is_row = is_exact && (format.no_header || !line.content().is_empty());
+            let is_gap = line.content().trim().is_empty() && !is_row;
+            if separator.is_none() && !(lines.is_empty() && is_gap) {
                 let is_leading = with_hash == lines.len() && with_hash < COMMENTS_MAX;
-                let may_be_comment = line.text.starts_with('#') || line.content().trim().is_empty();
+                let may_be_comment = line.text.starts_with('#') || is_gap;
                 with_hash += usize::from(is_leading && may_be_comment && !format.header);
                 lines.push(line);
             }
@@ -309,10 +316,17 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             (Layout { dialect, header: Some(header), above, names, comments }, skipped)
         }
         None if format.no_header || given.is_some() => {
-            let width = |dialect: &Dialect| head.record(0, *dialect).cells.spans.len();
+            let first = head.lines.iter().position(|line| !line.content().is_empty()).unwrap_or(0);
+            // Another quote must not divide a cell that has the usual one.
+            let text = &head.lines[first].text;
+            let has_quotes = text.contains('"') && !text.starts_with('\'');
+            let usual = head.dialects[0].quote;
+            let dialects =
+                head.dialects.iter().filter(|dialect| !has_quotes || dialect.quote == usual);
+            let width = |dialect: &Dialect| head.record(first, *dialect).cells.spans.len();
             let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
             let fitting = lists.iter().find_map(|names| {
-                Some((*head.dialects.iter().find(|dialect| width(dialect) == names.len())?, names))
+                Some((*dialects.clone().find(|dialect| width(dialect) == names.len())?, names))
             });
             let (dialect, names) = fitting.unwrap_or((head.dialects[0], &lists[0]));
             let skips_blanks =

@@ -14,6 +14,12 @@ use tables::{Error, Field, Result, Value};
 #[derive(Clone, Debug)]
 pub struct CopyFile(CopyOptions);
 
+/// Whether a text begins as a byte-order mark does, or as the line in which Excel names a separator.
+fn is_mark_of_file(text: &str) -> bool {
+    text.starts_with('\u{feff}')
+        || text.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("sep="))
+}
+
 impl CopyFile {
     /// Reads what follows the file in PostgreSQL's `COPY`, such as `csv header`.
     ///
@@ -46,7 +52,7 @@ impl CopyFile {
     /// Whether a cell needs quotes in a header, in a single column, or in a blank row. An import
     /// detects the layout, so it could divide such a cell, or skip its row as empty.
     pub fn is_misread_bare(text: &str) -> bool {
-        text.trim().is_empty() || text.contains([',', ';', '|', '\t'])
+        text.trim().is_empty() || text.contains([',', ';', '|', '\t']) || is_mark_of_file(text)
     }
 
     /// Appends the header, if the file has one.
@@ -63,7 +69,8 @@ impl CopyFile {
     pub fn extra_quotes(names: &[&str], cells: &[Option<String>], separator: char) -> Vec<bool> {
         let texts = || cells.iter().map(|cell| cell.as_deref().unwrap_or_default());
         let is_name = |text: &str| names.iter().any(|name| name.eq_ignore_ascii_case(text.trim()));
-        if cells.len() == 1 || texts().all(|text| text.trim().is_empty()) {
+        let begins_oddly = texts().next().is_some_and(is_mark_of_file);
+        if begins_oddly || cells.len() == 1 || texts().all(|text| text.trim().is_empty()) {
             return texts().map(Self::is_misread_bare).collect();
         }
         if !texts().all(is_name) {
