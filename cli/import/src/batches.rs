@@ -104,8 +104,8 @@ pub struct RowReader {
     parser: CellParser,
     /// The number of rows so far.
     count: i64,
-    /// Whether a row of spaces is a row.
-    keeps_spaces: bool,
+    /// Whether a row of NULLs or spaces is a row, even for a table with a key.
+    keeps_blank_rows: bool,
 }
 
 impl RowReader {
@@ -115,7 +115,7 @@ impl RowReader {
         let columns = input.columns.clone();
         let rows = input.rows()?;
         let parser = CellParser::new(input, rows.remarks.clone());
-        Ok(RowReader { rows, columns, parser, count: 0, keeps_spaces: input.format.is_named })
+        Ok(RowReader { rows, columns, parser, count: 0, keeps_blank_rows: input.format.is_named })
     }
 
     /// Returns the next row, or `None` at the end of the file.
@@ -124,8 +124,7 @@ impl RowReader {
     /// The file cannot be read, or a row does not fit the table.
     pub fn next(&mut self) -> Result<Option<FileRow>, ReadError> {
         while let Some(row) = self.rows.next()? {
-            let has_spaces = || row.cells.iter().any(|cell| !cell.text.is_empty());
-            if !row.is_blank() || self.keeps_spaces && has_spaces() {
+            if !row.is_blank() || self.keeps_blank_rows {
                 return self.convert(row).map(Some);
             }
             let is_key = |column: &usize| self.columns.targets[*column].in_key;
@@ -135,7 +134,7 @@ impl RowReader {
             }
             if row.cells.spans.len() > 1 {
                 self.rows.remarks.add(ONLY_SEPARATORS, row.line);
-            } else if has_spaces() {
+            } else if row.cells.iter().any(|cell| !cell.text.is_empty()) {
                 self.rows.remarks.add("skipped, because it has only spaces", row.line);
             }
         }

@@ -218,6 +218,24 @@ fn the_first_row_of_a_file_without_a_header_returns() {
 }
 
 #[test]
+fn a_file_without_a_header_has_one_separator_or_is_refused() {
+    let columns = "(k STRING(MAX), v STRING(MAX)) PRIMARY KEY (k)";
+    let rows = "INSERT INTO s (k, v) VALUES ('Doe, Jane', ' p;1'), ('Roe, Rick', ' r;2')";
+    let universe =
+        Universe::with(1, &format!("CREATE TABLE s {columns}; CREATE TABLE t {columns}; {rows}"));
+    for file in ["t.csv", "t.tsv"] {
+        let trip = format!(
+            "DELETE FROM t WHERE TRUE; COPY s TO '{file}' (HEADER false); COPY t FROM '{file}' (HEADER false);"
+        );
+        script(&universe, &trip).ok();
+        assert_eq!(universe.query("SELECT * FROM t"), universe.query("SELECT * FROM s"), "{file}");
+    }
+    import(&universe, "a,b;c\nd,e;f\n", &["--no-header"]).fails(&["two separators", "--delimiter"]);
+    let exact = script(&universe, "\\copy (SELECT 'a;b', ' ') to stdout csv").ok();
+    assert_eq!(exact, "a;b, \n");
+}
+
+#[test]
 fn an_export_returns_without_a_table_or_is_refused() {
     let universe = Universe::new(1);
     let queries = [

@@ -79,7 +79,7 @@ impl Head {
                 lines.is_empty() && !is_exact && !(format.no_header && line.text.starts_with('"'));
             let separator = separator_line(line.content()).filter(|_| may_mark);
             marked = marked.or(separator);
-            let is_row = is_exact && (format.no_header || !line.content().is_empty());
+            let is_row = format.is_named && (format.no_header || !line.content().is_empty());
             let is_gap = line.content().trim().is_empty() && !is_row;
             if separator.is_none() && !(lines.is_empty() && is_gap) {
                 let is_leading = with_hash == lines.len() && with_hash < COMMENTS_MAX;
@@ -229,6 +229,44 @@ impl Head {
         Ok(format)
     }
 
+    /// For a file without a header, the dialect in which the first row has the cells of one of the lists
+    /// of columns, and that list.
+    ///
+    /// # Errors
+    /// Two separators fit all rows.
+    fn fitting<'l>(&self, lists: &'l [Vec<String>]) -> Result<(Dialect, &'l Vec<String>), String> {
+        let first = self.lines.iter().find(|line| !line.content().is_empty());
+        // Another quote must not divide a cell that has the usual one.
+        let has_quotes =
+            first.is_some_and(|line| line.text.contains('"') && !line.text.starts_with('\''));
+        let usual = self.dialects[0];
+        let mut found = Vec::new();
+        for dialect in
+            self.dialects.iter().filter(|other| !has_quotes || other.quote == usual.quote)
+        {
+            let mut records = self.records(*dialect);
+            records.retain(|(index, _)| !self.lines[*index].content().is_empty());
+            let widths = Vec::from_iter(records.iter().map(|(_, record)| record.cells.spans.len()));
+            if let Some(list) = lists.iter().position(|names| widths.first() == Some(&names.len()))
+            {
+                let is_regular = widths[0] > 1 && widths.iter().all(|width| *width == widths[0]);
+                found.push((is_regular, list, *dialect));
+            }
+        }
+        found.sort_by_key(|(is_regular, list, _)| (!is_regular, *list));
+        let Some(&(_, list, best)) = found.first() else { return Ok((usual, &lists[0])) };
+        if found
+            .iter()
+            .any(|(is_regular, _, other)| *is_regular && other.delimiter != best.delimiter)
+        {
+            return Err(
+                "has no header, and two separators fit its rows\nHint: name one with --delimiter"
+                    .into(),
+            );
+        }
+        Ok((best, &lists[list]))
+    }
+
     /// The records of the lines, each with the index of its first line.
     fn records(&self, dialect: Dialect) -> Vec<(usize, Record)> {
         let mut records = Vec::new();
@@ -316,21 +354,10 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             (Layout { dialect, header: Some(header), above, names, comments }, skipped)
         }
         None if format.no_header || given.is_some() => {
-            let first = head.lines.iter().position(|line| !line.content().is_empty()).unwrap_or(0);
-            // Another quote must not divide a cell that has the usual one.
-            let text = &head.lines[first].text;
-            let has_quotes = text.contains('"') && !text.starts_with('\'');
-            let usual = head.dialects[0].quote;
-            let dialects =
-                head.dialects.iter().filter(|dialect| !has_quotes || dialect.quote == usual);
-            let width = |dialect: &Dialect| head.record(first, *dialect).cells.spans.len();
             let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
-            let fitting = lists.iter().find_map(|names| {
-                Some((*dialects.clone().find(|dialect| width(dialect) == names.len())?, names))
-            });
-            let (dialect, names) = fitting.unwrap_or((head.dialects[0], &lists[0]));
-            let skips_blanks =
-                (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
+            let (dialect, names) = head.fitting(&lists)?;
+            let skips_blanks = !format.is_named
+                && (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
             let dialect = Dialect { skips_blanks, ..dialect };
             let comments = head.comments(dialect, false)?;
             (Layout { dialect, header: None, above: Vec::new(), names: names.clone(), comments }, 0)

@@ -44,7 +44,8 @@ pub async fn write_rows(
         let mut cells = row.iter().zip(&columns).filter(|_| *is_implied);
         cells.try_for_each(|(value, column)| check_no_formula(value, &column.name, number))
     };
-    file.write_header(&mut bytes, &columns);
+    let is_guarded = *has_own_texts || *is_implied;
+    file.write_header(&mut bytes, &columns, is_guarded);
     if !bytes.is_empty() {
         check(&Vec::from_iter(columns.iter().map(|column| column.name[..].into())), 0)?;
     }
@@ -56,7 +57,7 @@ pub async fn write_rows(
             if *is_implied && file.has_empty_nulls() {
                 check_not_empty(&row, count)?;
             }
-            file.write_row(&mut bytes, &columns, texts.map_err(failed)?);
+            file.write_row(&mut bytes, &columns, texts.map_err(failed)?, is_guarded);
         }
         out.write_all(&std::mem::take(&mut bytes))?;
     }

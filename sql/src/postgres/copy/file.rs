@@ -14,6 +14,12 @@ use tables::{Error, Field, Result, Value};
 #[derive(Clone, Debug)]
 pub struct CopyFile(CopyOptions);
 
+/// Whether each cell of a row has the name of a column.
+fn is_like_header(names: &[&str], cells: &[Option<String>]) -> bool {
+    let is_name = |text: &String| names.iter().any(|name| name.eq_ignore_ascii_case(text.trim()));
+    cells.iter().all(|cell| cell.as_ref().is_some_and(is_name))
+}
+
 /// Whether a text begins as a byte-order mark does, or as the line in which Excel names a separator.
 fn is_mark_of_file(text: &str) -> bool {
     text.starts_with('\u{feff}')
@@ -55,11 +61,12 @@ impl CopyFile {
         text.trim().is_empty() || text.contains([',', ';', '|', '\t']) || is_mark_of_file(text)
     }
 
-    /// Appends the header, if the file has one.
-    pub fn write_header(&self, to: &mut Vec<u8>, columns: &[Field]) {
+    /// Appends the header, if the file has one. See [`write_row`](Self::write_row) for `is_guarded`.
+    pub fn write_header(&self, to: &mut Vec<u8>, columns: &[Field], is_guarded: bool) {
         if self.0.has_header {
             let names = columns.iter().map(|column| &column.name);
-            let cells = names.map(|name| (Some(name.clone()), Self::is_misread_bare(name)));
+            let cells =
+                names.map(|name| (Some(name.clone()), is_guarded && Self::is_misread_bare(name)));
             encode::line(to, cells, &self.0);
         }
     }
@@ -68,12 +75,17 @@ impl CopyFile {
     /// is. `names` are those in the header, if the file has one.
     pub fn extra_quotes(names: &[&str], cells: &[Option<String>], separator: char) -> Vec<bool> {
         let texts = || cells.iter().map(|cell| cell.as_deref().unwrap_or_default());
-        let is_name = |text: &str| names.iter().any(|name| name.eq_ignore_ascii_case(text.trim()));
+        // Without a header, every row shows the separator, and whether spaces follow it.
+        if names.is_empty() {
+            return texts()
+                .map(|text| Self::is_misread_bare(text) || text.starts_with(' '))
+                .collect();
+        }
         let begins_oddly = texts().next().is_some_and(is_mark_of_file);
         if begins_oddly || cells.len() == 1 || texts().all(|text| text.trim().is_empty()) {
             return texts().map(Self::is_misread_bare).collect();
         }
-        if !texts().all(is_name) {
+        if !is_like_header(names, cells) {
             return Vec::new();
         }
         // The row has the quotes of the header, except in one cell.
@@ -86,10 +98,23 @@ impl CopyFile {
         quotes
     }
 
-    /// Appends a row whose values are texts already.
-    pub fn write_row(&self, to: &mut Vec<u8>, columns: &[Field], texts: Vec<Option<String>>) {
+    /// Appends a row whose values are texts already. If the file `is_guarded`, cells get
+    /// [extra quotes](Self::extra_quotes). Otherwise it has the bytes that PostgreSQL writes, except that
+    /// a row which looks like the header has quotes around its first cell.
+    pub fn write_row(
+        &self,
+        to: &mut Vec<u8>,
+        columns: &[Field],
+        texts: Vec<Option<String>>,
+        is_guarded: bool,
+    ) {
         let names = columns.iter().filter(|_| self.0.has_header).map(|column| &column.name[..]);
-        let extra = Self::extra_quotes(&Vec::from_iter(names), &texts, self.0.delimiter.into());
+        let names = Vec::from_iter(names);
+        let extra = if is_guarded {
+            Self::extra_quotes(&names, &texts, self.0.delimiter.into())
+        } else {
+            vec![texts.len() > 1 && is_like_header(&names, &texts)]
+        };
         let cells = texts.into_iter().zip(columns).enumerate().map(|(index, (text, column))| {
             (text, extra.get(index) == Some(&true) || is_named(&self.0.force_quote, &column.name))
         });
