@@ -8,7 +8,7 @@ use crate::plants;
 pub use language::syntax::session::Level;
 use proto::plant::has_fault;
 use tables::Result;
-use tables::catalog::Switch;
+use tables::catalog::{Dialect, Switch};
 use txn::client::{Isolation, WhenLocked};
 
 /// The isolation that a client asks for, and the interface through which it asks.
@@ -67,6 +67,15 @@ pub(crate) fn level_of(isolation: Isolation) -> Level {
         Isolation::Serializable | Isolation::Optimistic => Level::Serializable,
         Isolation::Snapshot { .. } => Level::RepeatableRead,
         Isolation::ReadCommitted => Level::ReadCommitted,
+    }
+}
+
+/// The level that the PostgreSQL port requests. In a database in GoogleSQL, a transaction of the port only
+/// reads, and has one snapshot for all its statements.
+pub(crate) fn level_at_port(wanted: Level, dialect: Dialect) -> Level {
+    match (wanted, dialect) {
+        (Level::ReadCommitted, Dialect::GoogleSql) => Level::Serializable,
+        _ => wanted,
     }
 }
 

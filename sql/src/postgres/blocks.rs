@@ -102,7 +102,7 @@ impl Connection {
         let known = self.state.modes();
         let is_read_only = wanted.kind.map_or(known.0, |kind| kind == TransactionKind::ReadOnly);
         let has_snapshots = self.session.database().schema.last().has(Switch::SnapshotIsolation);
-        let level = self.state.granted(wanted.level.unwrap_or(known.1));
+        let level = self.state.level_for(wanted.level.unwrap_or(known.1));
         let level = level_of(IsolationRequest::Port(level).granted(has_snapshots));
         if !self.session.has_started() {
             let is_read_committed = level == Level::ReadCommitted;

@@ -4,7 +4,7 @@ use super::Start;
 use super::settings::ISOLATION;
 use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
-use crate::execute::isolation::Level;
+use crate::execute::isolation::{Level, level_at_port};
 use crate::execute::session::timeout::Timer;
 use crate::sessions::deadlocks::Judge;
 use crate::sessions::{Awaited, Interface, Presence};
@@ -284,17 +284,12 @@ impl State {
     /// See [`Settings::modes`]. Without a transaction, those that one would have.
     pub(super) fn modes(&self) -> (bool, Level) {
         let Settings { modes, current, .. } = &self.changing.lock().settings;
-        modes.unwrap_or((current.is_read_only, self.granted(current.level)))
+        modes.unwrap_or((current.is_read_only, self.level_for(current.level)))
     }
 
-    /// The level of a transaction that asks for this one. In a database in GoogleSQL, it only reads, and
-    /// has one snapshot for all its statements.
-    pub(super) fn granted(&self, level: Level) -> Level {
-        if level == Level::ReadCommitted && self.dialect == Dialect::GoogleSql {
-            Level::Serializable
-        } else {
-            level
-        }
+    /// See [`level_at_port`].
+    pub(super) fn level_for(&self, wanted: Level) -> Level {
+        level_at_port(wanted, self.dialect)
     }
 
     pub(crate) fn is_read_committed(&self) -> bool {
@@ -481,7 +476,7 @@ impl scalar::postgres::Connection for State {
         Some(match &name.to_ascii_lowercase()[..] {
             "transaction_read_only" => on_or_off(is_read_only).to_owned(),
             "transaction_isolation" => level.name().to_owned(),
-            ISOLATION => self.granted(self.values().level).name().to_owned(),
+            ISOLATION => self.level_for(self.values().level).name().to_owned(),
             _ => self.values().get(name)?.to_owned(),
         })
     }
