@@ -20,6 +20,8 @@ pub struct Target {
     /// Whether the column is declared as NOT NULL.
     pub not_null: bool,
     pub omitted: Omitted,
+    /// Whether `SELECT *` leaves it out, as it does the key of a table that has declared none.
+    pub is_hidden: bool,
     /// Whether its timestamps keep nanoseconds.
     pub has_nanos: bool,
     /// The dialect by whose rules cells are read.
@@ -48,6 +50,7 @@ impl Target {
             in_key: false,
             not_null: false,
             omitted: Omitted::Null,
+            is_hidden: false,
             has_nanos: true,
             dialect: Dialect::GoogleSql,
         }
@@ -103,6 +106,7 @@ impl Columns {
             data_type: column.data_type,
             in_key: index.is_some(),
             not_null: column.not_null,
+            is_hidden: column.hidden,
             has_nanos: column.has_nanos,
             dialect: table.definition().dialect(),
             omitted: match (&column.generated, column.sequence, &column.default) {
@@ -116,11 +120,14 @@ impl Columns {
         Columns { table: table.name().into(), targets: targets.collect(), key, map: map.to_vec() }
     }
 
-    /// The names that a file without a header can have: all columns, or those that the table does
+    /// The names that a file without a header can have: all visible columns, or those that the table does
     /// not fill itself.
     pub fn orders(&self) -> Vec<Vec<String>> {
         let without = |left_out: &[Omitted]| {
-            let targets = self.targets.iter().filter(|target| !left_out.contains(&target.omitted));
+            let targets = self
+                .targets
+                .iter()
+                .filter(|target| !target.is_hidden && !left_out.contains(&target.omitted));
             targets.map(|target| target.name.clone()).collect()
         };
         let filled = [Omitted::Generated, Omitted::Identity];

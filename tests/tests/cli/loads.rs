@@ -193,6 +193,13 @@ fn copy_with_a_named_format_reads_each_line_that_can_be_a_row() {
     universe.file("rows.csv", "k,v\nx,y\nk,v\n , \n");
     script(&universe, "COPY t FROM 'rows.csv' (FORMAT csv, HEADER true);").ok();
     assert_eq!(universe.query("SELECT COUNT(*) FROM t"), ["3"]);
+    for line in ["  ", ",,"] {
+        universe.file("odd.csv", &format!("p,q\n{line}\n"));
+        script(&universe, "COPY t FROM 'odd.csv' (FORMAT csv, HEADER false);").fails(&["line 2"]);
+    }
+    universe.file("spaced.csv", "k, v\nr, s\n");
+    script(&universe, "COPY t FROM 'spaced.csv' (FORMAT csv, HEADER);").ok();
+    assert_eq!(universe.query("SELECT LENGTH(v) FROM t WHERE k = 'r'"), ["2"]);
     universe.file("titled.csv", "z,\nk,v\na,b\n");
     script(&universe, "COPY t FROM 'titled.csv' (FORMAT csv);").fails(&["line 1 above it"]);
 }
@@ -233,6 +240,14 @@ fn a_file_without_a_header_has_one_separator_or_is_refused() {
     import(&universe, "a,b;c\nd,e;f\n", &["--no-header"]).fails(&["two separators", "--delimiter"]);
     let exact = script(&universe, "\\copy (SELECT 'a;b', ' ') to stdout csv").ok();
     assert_eq!(exact, "a;b, \n");
+}
+
+#[test]
+fn no_cell_of_a_file_without_a_header_goes_into_a_hidden_key() {
+    let universe = Universe::with(1, "CREATE TABLE t (a FLOAT64, b FLOAT64)");
+    import(&universe, "1,2,7\n3,4,8\n", &["--no-header"]).fails(&["3 cells where 2"]);
+    import(&universe, "1;1,5\n2;2,5\n", &["--no-header"]).ok();
+    assert_eq!(universe.query("SELECT SUM(b) = 4 FROM t"), ["true"]);
 }
 
 #[test]

@@ -169,7 +169,11 @@ impl DelimitedRows {
                 self.complete_sheet_row(&mut record);
             }
             let found = record.cells.spans.len();
-            if self.is_sheet && is_empty || found != width && record.cells.filled() == 0 {
+            let may_be_gap =
+                !self.is_format_named || record.raw.trim_matches(['\r', '\n']).is_empty();
+            if self.is_sheet && is_empty
+                || found != width && record.cells.filled() == 0 && may_be_gap
+            {
                 continue;
             }
             if found == 1 && width > 1 && record.raw.trim_end() == "```" {
@@ -178,7 +182,8 @@ impl DelimitedRows {
             }
             let has_more =
                 found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
-            let mut has_other_cells = found < width || has_more;
+            let mut has_other_cells =
+                found < width || has_more || found > width && record.cells.filled() == 0;
             if has_other_cells && record.breaks() == 0 && self.is_comment(&record.raw) {
                 remarks.add(COMMENT, record.line);
                 continue;

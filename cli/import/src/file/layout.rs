@@ -13,7 +13,7 @@ use super::records::{Dialect, NoRecord, Record, Records};
 use super::{header, json};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
-use crate::values::guess::is_data;
+use crate::values::guess::{is_data, may_be};
 use command::input::{Line, Lines};
 use std::cmp::Reverse;
 use std::io::Cursor;
@@ -234,7 +234,12 @@ impl Head {
     ///
     /// # Errors
     /// Two separators fit all rows.
-    fn fitting<'l>(&self, lists: &'l [Vec<String>]) -> Result<(Dialect, &'l Vec<String>), String> {
+    fn fitting<'l>(
+        &self,
+        lists: &'l [Vec<String>],
+        format: &Format,
+        columns: &Columns,
+    ) -> Result<(Dialect, &'l Vec<String>), String> {
         let first = self.lines.iter().find(|line| !line.content().is_empty());
         // Another quote must not divide a cell that has the usual one.
         let has_quotes =
@@ -249,7 +254,21 @@ impl Head {
             let widths = Vec::from_iter(records.iter().map(|(_, record)| record.cells.spans.len()));
             if let Some(list) = lists.iter().position(|names| widths.first() == Some(&names.len()))
             {
-                let is_regular = widths[0] > 1 && widths.iter().all(|width| *width == widths[0]);
+                let targets = lists[list]
+                    .iter()
+                    .map(|name| columns.targets.iter().find(|target| target.name == *name));
+                let fits = |record: &Record| {
+                    let mut cells = record.cells.iter().zip(targets.clone());
+                    cells.all(|(cell, target)| {
+                        cell.is_blank() || target.is_none_or(|target| may_be(cell, target))
+                    })
+                };
+                let is_decimal = dialect.delimiter == b','
+                    && format.value_format.decimal.as_deref() == Some(",");
+                let is_regular = widths[0] > 1
+                    && widths.iter().all(|width| *width == widths[0])
+                    && !is_decimal
+                    && records.iter().any(|(_, record)| fits(record));
                 found.push((is_regular, list, *dialect));
             }
         }
@@ -260,7 +279,7 @@ impl Head {
             .any(|(is_regular, _, other)| *is_regular && other.delimiter != best.delimiter)
         {
             return Err(
-                "has no header, and two separators fit its rows\nHint: name one with --delimiter"
+                "has no header, and two separators fit its rows\nHint: name one, as in --delimiter ';'"
                     .into(),
             );
         }
@@ -347,6 +366,8 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     let (layout, skipped) = match found {
         Some((index, dialect)) => {
             let header = head.record(index, dialect);
+            let dialect =
+                Dialect { skips_blanks: dialect.skips_blanks && !format.is_named, ..dialect };
             let names = given.unwrap_or_else(|| header.cells.texts());
             let above = (0..index).map(|above| head.record(above, dialect)).collect();
             let comments = head.comments(dialect, true)?;
@@ -355,7 +376,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
         }
         None if format.no_header || given.is_some() => {
             let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
-            let (dialect, names) = head.fitting(&lists)?;
+            let (dialect, names) = head.fitting(&lists, format, columns)?;
             let skips_blanks = !format.is_named
                 && (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
             let dialect = Dialect { skips_blanks, ..dialect };
