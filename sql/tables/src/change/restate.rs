@@ -25,7 +25,9 @@ impl Draft<'_> {
         let (old, mut new) =
             (before.catalog_after(Definition::at_rest)?, self.catalog_after(Definition::at_rest)?);
         for user in users {
-            let Ok(was) = binder.resolve(&old, &user) else { continue };
+            // An outdated temporary view must not become valid with its wrong meaning.
+            let was = old.check_meanings(&user).and_then(|()| binder.resolve(&old, &user));
+            let Ok(was) = was else { continue };
             let is_kept = |catalog: &Catalog, view: &Object| {
                 binder
                     .resolve(catalog, view)
