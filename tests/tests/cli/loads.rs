@@ -248,6 +248,11 @@ fn no_cell_of_a_file_without_a_header_goes_into_a_hidden_key() {
     import(&universe, "1,2,7\n3,4,8\n", &["--no-header"]).fails(&["3 cells where 2"]);
     import(&universe, "1;1,5\n2;2,5\n", &["--no-header"]).ok();
     assert_eq!(universe.query("SELECT SUM(b) = 4 FROM t"), ["true"]);
+    universe.file("new.csv", "1,5;2,5\n3,5;4,25\n");
+    let create = r"\copy u from new.csv --create --no-header";
+    script(&universe, create).fails(&["--delimiter ',' or --delimiter ';'"]);
+    script(&universe, &format!("{create} --decimal ,")).ok();
+    assert_eq!(universe.query("SELECT SUM(column_2) = 6.75 FROM u"), ["true"]);
 }
 
 #[test]

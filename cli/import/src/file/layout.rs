@@ -263,26 +263,17 @@ impl Head {
                         cell.is_blank() || target.is_none_or(|target| may_be(cell, target))
                     })
                 };
-                let is_decimal = dialect.delimiter == b','
-                    && format.value_format.decimal.as_deref() == Some(",");
                 let is_regular = widths[0] > 1
                     && widths.iter().all(|width| *width == widths[0])
-                    && !is_decimal
+                    && !is_decimal_comma(*dialect, format)
                     && records.iter().any(|(_, record)| fits(record));
                 found.push((is_regular, list, *dialect));
             }
         }
         found.sort_by_key(|(is_regular, list, _)| (!is_regular, *list));
         let Some(&(_, list, best)) = found.first() else { return Ok((usual, &lists[0])) };
-        if found
-            .iter()
-            .any(|(is_regular, _, other)| *is_regular && other.delimiter != best.delimiter)
-        {
-            return Err(
-                "has no header, and two separators fit its rows\nHint: name one, as in --delimiter ';'"
-                    .into(),
-            );
-        }
+        let regular = found.iter().filter(|(is_regular, ..)| *is_regular);
+        check_one_separator(regular.map(|(.., dialect)| dialect.delimiter))?;
         Ok((best, &lists[list]))
     }
 
@@ -330,6 +321,25 @@ impl Head {
         let delimiter = if is_given { self.dialects[0].delimiter } else { NO_DELIMITER };
         best.map_or(Dialect { delimiter, quote, ..self.dialects[0] }, |(_, dialect)| dialect)
     }
+}
+
+/// Refuses a file without a header if several separators fit all its rows.
+fn check_one_separator(mut fitting: impl Iterator<Item = u8>) -> Result<(), String> {
+    let Some(one) = fitting.next() else { return Ok(()) };
+    let Some(other) = fitting.find(|other| *other != one) else { return Ok(()) };
+    let [one, other] = [one, other].map(|separator| match separator {
+        b'\t' => "tab".to_owned(),
+        sign => format!("'{}'", char::from(sign)),
+    });
+    Err(format!(
+        "has no header, and two separators fit its rows\n\
+         Hint: add --delimiter {one} or --delimiter {other}; in COPY, the option is DELIMITER"
+    ))
+}
+
+/// Whether a comma cannot be the separator of bare cells, because it lies inside numbers.
+fn is_decimal_comma(dialect: Dialect, format: &Format) -> bool {
+    dialect.delimiter == b',' && format.value_format.decimal.as_deref() == Some(",")
 }
 
 /// Whether a line begins as an order number or a colour does: `#1001`.
@@ -401,7 +411,21 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
         return Err(reason);
     }
-    let dialect = head.regular_dialect();
+    let mut dialect = head.regular_dialect();
+    if format.no_header {
+        let divides_evenly = |other: &&Dialect| {
+            let records = head.records(**other);
+            let mut widths = records.iter().map(|(_, record)| record.cells.spans.len());
+            widths.next().is_some_and(|first| first > 1 && widths.all(|width| width == first))
+        };
+        let others = head
+            .dialects
+            .iter()
+            .filter(|other| other.quote == dialect.quote && !is_decimal_comma(**other, format));
+        let even = Vec::from_iter(others.filter(divides_evenly).copied());
+        check_one_separator(even.iter().map(|even| even.delimiter))?;
+        dialect = even.first().copied().unwrap_or(dialect);
+    }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes
         [if format.header || format.no_header { 0 } else { header::find(&records, is_sheet)? }];
