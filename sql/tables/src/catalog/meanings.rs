@@ -23,6 +23,15 @@ pub(super) fn has_grown(earlier: Declared, later: Declared) -> bool {
     })
 }
 
+/// Whether an enum has only got new names for labels. A text with an old name then fails by itself.
+fn keeps_places(earlier: Declared, later: Declared) -> bool {
+    earlier.as_enum().zip(later.as_enum()).is_some_and(|(earlier, later)| {
+        let mut pairs = earlier.labels.iter().zip(&later.labels);
+        earlier.labels.len() == later.labels.len()
+            && pairs.all(|(old, new)| old == new || !earlier.labels.contains(new))
+    })
+}
+
 impl Catalog {
     /// What the names of a view mean now, if the view is temporary.
     pub(crate) fn meanings_in(&self, view: &Object) -> Option<Meanings> {
@@ -57,8 +66,9 @@ impl Catalog {
             let named = self.by_id(*table).and_then(|table| table.definition().column_named(name));
             named.is_some_and(|column| column.id != *id)
         };
-        let is_renamed =
-            |old: &Declared| self.enum_now(*old).is_some_and(|now| !has_grown(*old, now));
+        let is_renamed = |old: &Declared| {
+            self.enum_now(*old).is_some_and(|now| !has_grown(*old, now) && !keeps_places(*old, now))
+        };
         if columns.iter().any(is_replaced) || enums.iter().any(is_renamed) {
             let message =
                 format!("a column or a label was renamed after view `{}` was created", view.name);
