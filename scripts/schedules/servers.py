@@ -1,5 +1,6 @@
 """A plain client of PostgreSQL's protocol, and the servers that it talks to."""
 
+import json
 import os
 import socket
 import struct
@@ -129,6 +130,21 @@ def await_server(process: subprocess.Popen[bytes], address: Address) -> None:
     raise RuntimeError("a server has not started")
 
 
+def await_balance(program: list[str], address: str) -> None:
+    """A new cluster adds replicas and spreads its leaders. A leader that moves drops its locks."""
+    deadline = time.monotonic() + SECONDS
+    while time.monotonic() < deadline:
+        status = subprocess.run([program[0], "admin", "status", "--check", "--json", f"--connect={address}"],
+                                capture_output=True, check=False)
+        if status.returncode == 0:
+            report = json.loads(status.stdout)
+            leads = [node["leads"] for node in report["nodes"]]
+            if max(leads) - min(leads) <= 1 and not report["groups"]["changing"] and not report["groups"]["under_replicated"]:
+                return
+        time.sleep(0.2)
+    raise RuntimeError("the leaders have not spread")
+
+
 @contextmanager
 def meridian(program: list[str], count: int) -> Iterator[list[Address]]:
     """Starts an emulator, or so many servers with different clock bounds."""
@@ -148,4 +164,6 @@ def meridian(program: list[str], count: int) -> Iterator[list[Address]]:
             stack.callback(process.kill)
             addresses.append(("127.0.0.1", port))
             await_server(process, addresses[-1])
+        if count > 1:
+            await_balance(program, f"127.0.0.1:{ports[1]}")
         yield addresses
