@@ -19,6 +19,27 @@ use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Error, Key};
 
+/// Whether an attempt assumes that keys have no rows.
+#[derive(Default)]
+pub(super) struct Assumption {
+    /// Whether the attempt may assume that.
+    is_allowed: bool,
+    /// Whether it has done so.
+    is_made: bool,
+    /// Whether the attempt before has done so.
+    was_made_before: bool,
+}
+
+impl Assumption {
+    pub fn again(&self) -> Assumption {
+        Assumption { was_made_before: self.is_made, ..Assumption::default() }
+    }
+
+    pub fn is_made(&self) -> bool {
+        self.is_made
+    }
+}
+
 impl ReadWrite {
     /// Lets [`read_new`](Self::read_new) assume that keys have no rows. Call it only if no result
     /// of the transaction is used before the commit. The call has no effect on a retry, or on an
@@ -27,8 +48,9 @@ impl ReadWrite {
         let has_snapshot =
             self.snapshot_timestamp().is_some() && !has_fault(plants::RETRY_WITHOUT_SNAPSHOT);
         let mut state = self.shared.state.lock();
-        let has_read = has_snapshot || !state.asked.is_empty();
-        state.assumes = self.shared.is_first && !has_read && state.count() == 0;
+        let has_read = has_snapshot || !state.participants.asked().is_empty();
+        state.assumption.is_allowed =
+            self.shared.is_first && !has_read && state.buffer.count() == 0;
     }
 
     /// Reads keys that should have no rows, under exclusive locks. If
@@ -47,42 +69,45 @@ impl ReadWrite {
 
     /// Makes the attempt read all further keys. Call it before an effect that a user would see twice.
     pub fn stop_assuming(&self) {
-        self.shared.state.lock().assumes = false;
+        self.shared.state.lock().assumption.is_allowed = false;
     }
 
     /// Whether [`assume_new_keys`](Self::assume_new_keys) has had an effect.
     pub fn assumes_new_keys(&self) -> bool {
-        self.shared.state.lock().assumes
+        self.shared.state.lock().assumption.is_allowed
     }
 
     /// Whether this attempt has assumed that a key has no row. If such an attempt fails with a
     /// known outcome, run the transaction [`again`](Self::again).
     /// [`Client::run`](super::Client::run) does so.
     pub fn has_assumed(&self) -> bool {
-        self.shared.state.lock().has_assumed
+        self.shared.state.lock().assumption.is_made()
     }
 
     /// Whether an earlier attempt was aborted, and not only because of its assumption.
     pub fn follows_conflict(&self) -> bool {
-        !self.shared.is_first && !self.shared.state.lock().follows_assumption
+        !self.shared.is_first && !self.shared.state.lock().assumption.was_made_before
     }
 
     /// Adds the condition that these keys have no rows. Keys that the transaction has already
     /// written are exempt, and their buffered values are returned. Returns `None` if the attempt
     /// cannot make the assumption; the caller must then read the keys.
     fn assume_absent(&self, keys: &[Key]) -> Option<Vec<Option<Value>>> {
-        if keys.is_empty() || !self.shared.state.lock().assumes || self.private().is_some() {
+        if keys.is_empty()
+            || !self.shared.state.lock().assumption.is_allowed
+            || self.private().is_some()
+        {
             return None;
         }
         let mut state = self.open_state().ok()?;
-        state.has_assumed = true;
+        state.assumption.is_made = true;
         let mut own = Vec::with_capacity(keys.len());
         for key in keys {
-            let written = state.own(key, usize::MAX).ok()?.map(|write| write.value);
+            let written = state.buffer.own(key, usize::MAX).ok()?.map(|write| write.value);
             own.push(written.unwrap_or_else(|| {
                 // Buffer a deletion to carry the condition. It changes nothing if the key has no
                 // row. A later write of the key replaces the deletion and keeps the condition.
-                state.buffer(key.clone(), Buffered { is_new: true, ..Buffered::default() });
+                state.write(key.clone(), Buffered { is_new: true, ..Buffered::default() });
                 None
             }));
         }

@@ -24,12 +24,31 @@ pub trait CommitLease: Send + Sync {
 #[derive(Default)]
 pub(super) struct Bounds {
     /// The commit timestamp must be below this one.
-    pub before: Option<Timestamp>,
-    pub hook: Option<Arc<dyn SchemaHook>>,
+    before: Option<Timestamp>,
+    hook: Option<Arc<dyn SchemaHook>>,
     /// The phase after `Executing`, once the caller relies on it.
-    pub first_phase: Option<Phase>,
+    first_phase: Option<Phase>,
     /// Called when the outcome of the commit is known.
-    pub when_settled: Option<Box<dyn FnOnce() + Send>>,
+    when_settled: Option<Box<dyn FnOnce() + Send>>,
+}
+
+impl Bounds {
+    pub fn before(&self) -> Option<Timestamp> {
+        self.before
+    }
+
+    pub fn hook(&self) -> Option<&Arc<dyn SchemaHook>> {
+        self.hook.as_ref()
+    }
+
+    pub fn first_phase(&self) -> Option<Phase> {
+        self.first_phase
+    }
+
+    /// Lowers the limit to `bound`, unless it is lower already.
+    fn tighten(&mut self, bound: Timestamp) {
+        self.before = Some(self.before.map_or(bound, |before| before.min(bound)));
+    }
 }
 
 impl ReadWrite {
@@ -66,8 +85,7 @@ impl ReadWrite {
         let when_settled = self.shared.state.lock().bounds.when_settled.take();
         let lease = &self.shared.lease;
         if let Some(bound) = lease.as_ref().and_then(|lease| lease.begin_commit()) {
-            let before = &mut self.shared.state.lock().bounds.before;
-            *before = Some(before.map_or(bound, |before| before.min(bound)));
+            self.shared.state.lock().bounds.tighten(bound);
         }
         let answer = self.send_commit(yields).await;
         if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {

@@ -2,6 +2,9 @@
 
 use super::commit::COMMIT_BYTES_MAX;
 use super::read_write::{ReadWrite, State};
+use super::runs::{self, Merged, Run, Runs};
+use super::spill::Spilled;
+use super::views::Reads;
 use crate::plants;
 use proto::claim::{Claim, Columns};
 use proto::keys::Write;
@@ -10,6 +13,7 @@ use proto::plant::has_fault;
 use proto::{Error, Key, KeyRange, stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use truetime::Timestamp;
 
@@ -46,7 +50,8 @@ impl Buffered {
         self.changed.map_or(Claim::EXCLUSIVE, |(path, columns)| Claim::writer(path, columns))
     }
 
-    /// See [`State::as_of`]. `undo` begins with the write at position `first`.
+    /// The write that the key had after the transaction's first `count` writes. `undo` begins with
+    /// the write at position `first`.
     fn as_of<'s>(
         &'s self,
         count: usize,
@@ -86,16 +91,60 @@ impl Buffered {
 #[derive(Clone, Copy, Debug)]
 pub struct Savepoint(usize);
 
-impl State {
-    /// Fails if the buffered writes do not fit into one commit.
-    pub fn check_size(&self) -> Result<(), Error> {
-        let bytes = self.written_bytes + self.notes.counted_bytes();
-        if bytes <= COMMIT_BYTES_MAX || self.spilled.may_be_large {
-            return Ok(());
-        }
-        Err(Error::InvalidArgument(format!(
-            "the transaction writes {bytes} bytes; one commit may write {COMMIT_BYTES_MAX}"
-        )))
+/// The writes of an attempt, in memory and in files.
+#[derive(Default)]
+pub(super) struct Buffer {
+    /// The writes in memory, indexed by key.
+    writes: BTreeMap<Key, Buffered>,
+    /// The total size of the keys and values in `writes`, in bytes.
+    written_bytes: usize,
+    /// The memory of `writes` and `undo`.
+    held_bytes: usize,
+    /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
+    /// its previous entry.
+    undo: Vec<(Key, Option<Buffered>)>,
+    /// The ranges that the stamped keys in `writes` will fall into once the commit timestamp is
+    /// filled in.
+    unknown: BTreeSet<KeyRange>,
+    /// The keys whose writes the commit leaves out.
+    discarded: Option<KeyRange>,
+    spilled: Spilled,
+    /// A failed read of a file that its caller could not report. The commit does.
+    failure: Option<Error>,
+}
+
+impl Buffer {
+    /// The newest write of each key that has one in memory.
+    pub fn in_memory(&self) -> &BTreeMap<Key, Buffered> {
+        &self.writes
+    }
+
+    /// The size of the keys and values [`in_memory`](Self::in_memory).
+    pub fn written_bytes(&self) -> usize {
+        self.written_bytes
+    }
+
+    /// The memory that the writes and their undo log take.
+    pub fn held_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
+    /// Whether some writes are in files.
+    pub fn has_spilled(&self) -> bool {
+        !self.spilled.runs().is_empty()
+    }
+
+    pub fn runs_mut(&mut self) -> &mut Runs {
+        self.spilled.runs_mut()
+    }
+
+    pub fn discarded(&self) -> Option<KeyRange> {
+        self.discarded.clone()
+    }
+
+    /// Fails if [`value_of`](Self::value_of) could not read a file.
+    pub fn check_read(&self) -> Result<(), Error> {
+        self.failure.clone().map_or(Ok(()), Err)
     }
 
     /// Sets or removes the buffered write for a key.
@@ -119,12 +168,8 @@ impl State {
 
     /// Counts a write, and gives it its position. The caller adds it to `writes` and `undo`.
     fn admit(&mut self, key: &Key, write: &mut Buffered) {
-        self.touch(key);
         if let Some(keys) = write.unknown(key) {
             self.unknown.insert(keys);
-        }
-        if let super::views::Reads::Snapshot(reads) = &mut self.reads {
-            reads.note_write(key, write);
         }
         write.position = self.count();
         self.held_bytes += ENTRY_BYTES + size(key, &write.value);
@@ -132,7 +177,7 @@ impl State {
     }
 
     /// Buffers a write, replacing any earlier write to the same key.
-    pub fn buffer(&mut self, key: Key, mut write: Buffered) {
+    fn add(&mut self, key: Key, mut write: Buffered) {
         self.admit(&key, &mut write);
         let before = match self.writes.entry(key.clone()) {
             Entry::Vacant(place) => {
@@ -149,15 +194,73 @@ impl State {
         self.undo.push((key, before));
     }
 
+    /// Buffers writes of distinct keys. Into an empty buffer, ascending keys need no search.
+    fn add_distinct(&mut self, writes: impl ExactSizeIterator<Item = (Key, Buffered)>) {
+        if !self.writes.is_empty() {
+            return writes.for_each(|(key, write)| self.add(key, write));
+        }
+        self.undo.reserve(writes.len());
+        let admit = |(key, mut write): (Key, Buffered)| {
+            self.admit(&key, &mut write);
+            self.undo.push((key.clone(), None));
+            (key, write)
+        };
+        self.writes = writes.map(admit).collect();
+    }
+
+    /// Discards the writes after the first `count`.
+    fn roll_back(&mut self, count: usize) {
+        if count < self.spilled.count() {
+            self.clear_memory();
+            self.spilled.roll_back(count);
+        }
+        while self.count() > count {
+            let Some((key, mut before)) = self.undo.pop() else { break };
+            if has_fault(plants::UNDO_LOSES_COLUMNS)
+                && let Some(Buffered { changed: Some((_, columns)), .. }) = &mut before
+            {
+                *columns = Columns::NONE;
+            }
+            self.held_bytes -=
+                self.writes.get(&key).map_or(0, |undone| ENTRY_BYTES + size(&key, &undone.value));
+            self.replace(&key, before);
+        }
+        if !self.unknown.is_empty() {
+            let left = self.writes.iter().filter_map(|(key, write)| write.unknown(key));
+            self.unknown = left.collect();
+        }
+    }
+
+    /// All writes in memory, also those that later ones have replaced.
+    pub fn entries(&self) -> Vec<runs::Entry> {
+        let newest = self.writes.iter().map(|(key, write)| (key.clone(), write.clone()));
+        let older =
+            self.undo.iter().filter_map(|(key, before)| Some((key.clone(), before.clone()?)));
+        newest.chain(older).collect()
+    }
+
+    /// Frees the memory, because `run` has its [`entries`](Self::entries).
+    pub fn spill_to(&mut self, run: Option<Run>) {
+        self.spilled.add(run, &self.writes, self.undo.len());
+        self.clear_memory();
+    }
+
+    /// Takes all writes out of the buffer, in the order of their keys.
+    pub fn take_all(&mut self) -> Merged<'static> {
+        let newer = std::mem::take(&mut self.writes).into_iter();
+        self.clear_memory();
+        std::mem::take(self.runs_mut()).merged(&KeyRange::all(), false, usize::MAX, newer)
+    }
+
     /// Returns the write that a key had after the transaction's first `count` writes. `newest` is
     /// the write that the key has now.
-    pub(super) fn as_of<'s>(&'s self, newest: &'s Buffered, count: usize) -> Option<&'s Buffered> {
-        newest.as_of(count, &self.undo, self.spilled.count)
+    fn as_of<'s>(&'s self, newest: &'s Buffered, count: usize) -> Option<&'s Buffered> {
+        newest.as_of(count, &self.undo, self.spilled.count())
     }
 
     /// The number of writes so far.
     pub fn count(&self) -> usize {
-        self.spilled.count + self.undo.len()
+        self.spilled.count() + self.undo.len()
     }
 
     pub fn clear_memory(&mut self) {
@@ -168,10 +271,15 @@ impl State {
     /// The write that a key had after the first `count` writes, from memory or a file.
     pub fn own(&self, key: &Key, count: usize) -> Result<Option<Buffered>, Error> {
         let newer = self.writes.get(key).and_then(|newest| self.as_of(newest, count));
-        if newer.is_some() || self.spilled.runs.is_empty() || has_fault(plants::RUN_UNREAD) {
+        if newer.is_some() || !self.has_spilled() || has_fault(plants::RUN_UNREAD) {
             return Ok(newer.cloned());
         }
-        Ok(self.spilled.runs.get(key, count)?)
+        Ok(self.spilled.runs().get(key, count)?)
+    }
+
+    /// The newest value of a key. [`check_read`](Self::check_read) reports an error.
+    fn value_of(&mut self, key: &Key) -> Option<Value> {
+        self.own(key, usize::MAX).map_err(|error| self.failure = Some(error)).ok()??.value
     }
 
     /// Like [`own`](Self::own), for the keys of a range.
@@ -187,11 +295,11 @@ impl State {
             if range.is_empty() { Default::default() } else { self.writes.range::<Key, _>(bounds) };
         let newer =
             std::iter::from_fn(move || if is_backward { newer.next_back() } else { newer.next() });
-        let (undo, spilled) = (&self.undo, self.spilled.count);
+        let (undo, spilled) = (&self.undo, self.spilled.count());
         let newer = newer.filter_map(move |(key, write)| {
             Some((key.clone(), write.as_of(count, undo, spilled)?.clone()))
         });
-        self.spilled.runs.merged(range, is_backward, count, newer).map(|next| {
+        self.spilled.runs().merged(range, is_backward, count, newer).map(|next| {
             let (key, mut writes) = next?;
             Ok(Write { key, value: writes.pop().and_then(|newest| newest.value) })
         })
@@ -199,11 +307,46 @@ impl State {
 
     /// Whether the first `count` writes include a key that gets the commit timestamp, and may fall
     /// in `range`. Fails if a temporary file cannot be read.
-    pub(super) fn has_unknown_in(&self, range: &KeyRange, count: usize) -> Result<bool, Error> {
+    pub fn has_unknown_in(&self, range: &KeyRange, count: usize) -> Result<bool, Error> {
         let unknown = |(key, write)| self.as_of(write, count)?.unknown(key);
         Ok(self.spilled.has_unknown_in(range, count)?
             || self.unknown.iter().any(|keys| keys.overlaps(range))
                 && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range)))
+    }
+
+    fn has_unknown(&self) -> bool {
+        !self.unknown.is_empty() || self.spilled.has_unknown()
+    }
+
+    /// The size of all keys and values, in memory and in files.
+    fn bytes(&self) -> usize {
+        self.written_bytes + self.spilled.runs().bytes()
+    }
+}
+
+impl State {
+    /// Buffers a write, and tells the other parts about it.
+    pub fn write(&mut self, key: Key, write: Buffered) {
+        self.note_write(&key, &write);
+        self.buffer.add(key, write);
+    }
+
+    fn note_write(&mut self, key: &Key, write: &Buffered) {
+        self.uses.touch(key);
+        if let Reads::Snapshot(reads) = &mut self.reads {
+            reads.note_write(key, write);
+        }
+    }
+
+    /// Fails if the buffered writes do not fit into one commit.
+    pub fn check_size(&self) -> Result<(), Error> {
+        let bytes = self.buffer.written_bytes() + self.notes.counted_bytes();
+        if bytes <= COMMIT_BYTES_MAX || self.capacity.may_be_large() {
+            return Ok(());
+        }
+        Err(Error::InvalidArgument(format!(
+            "the transaction writes {bytes} bytes; one commit may write {COMMIT_BYTES_MAX}"
+        )))
     }
 }
 
@@ -226,7 +369,7 @@ impl ReadWrite {
     /// key.
     pub fn put_stamped(&self, key: Key, value: Value, places: Vec<u32>) {
         let write = Buffered { value: Some(value), places, ..Buffered::default() };
-        self.shared.state.lock().buffer(key, write);
+        self.shared.state.lock().write(key, write);
     }
 
     /// Buffers a write or a deletion that changes only these columns of a row of `path` (X19).
@@ -241,39 +384,27 @@ impl ReadWrite {
     ) {
         let (changed, is_derived) = (Some((path, columns)), self.is_deriving);
         let write = Buffered { value, places, changed, is_derived, ..Buffered::default() };
-        self.shared.state.lock().buffer(key, write);
+        self.shared.state.lock().write(key, write);
     }
 
-    /// Buffers whole rows of `path`, whose keys are distinct. Into an empty buffer, ascending keys
-    /// need no search.
+    /// Buffers whole rows of `path`, whose keys are distinct. Ascending keys are fastest.
     pub fn put_distinct(&self, rows: &[(Key, Value)], path: u32) {
-        let changed = Some((path, Columns::ALL));
-        let writes = rows.iter().map(|(key, value)| {
-            (key.clone(), Buffered { value: Some(value.clone()), changed, ..Buffered::default() })
-        });
+        let row = Buffered { changed: Some((path, Columns::ALL)), ..Buffered::default() };
         let mut state = self.shared.state.lock();
-        if !state.writes.is_empty() {
-            return writes.for_each(|(key, write)| state.buffer(key, write));
-        }
-        state.undo.reserve(rows.len());
-        let admit = |(key, mut write): (Key, Buffered)| {
-            state.admit(&key, &mut write);
-            state.undo.push((key.clone(), None));
-            (key, write)
-        };
-        state.writes = writes.map(admit).collect();
+        rows.iter().for_each(|(key, _)| state.note_write(key, &row));
+        let write = |value: &Value| Buffered { value: Some(value.clone()), ..row.clone() };
+        state.buffer.add_distinct(rows.iter().map(|(key, value)| (key.clone(), write(value))));
     }
 
     /// Buffers a deletion.
     pub fn delete(&self, key: Key) {
-        self.shared.state.lock().buffer(key, Buffered::default());
+        self.shared.state.lock().write(key, Buffered::default());
     }
 
     /// Returns the value that the transaction has buffered for a key, or `None` if it has not
     /// written the key or has deleted it.
     pub fn written(&self, key: &Key) -> Option<Value> {
-        let mut state = self.shared.state.lock();
-        state.own(key, usize::MAX).map_err(|error| state.spilled.failure = Some(error)).ok()??.value
+        self.shared.state.lock().buffer.value_of(key)
     }
 
     /// Whether the transaction has written a key after its first `count` writes.
@@ -281,24 +412,18 @@ impl ReadWrite {
     /// # Errors
     /// Fails if a temporary file cannot be read.
     pub fn has_written_since(&self, key: &Key, count: usize) -> Result<bool, Error> {
-        Ok(self
-            .shared
-            .state
-            .lock()
-            .own(key, usize::MAX)?
-            .is_some_and(|write| write.position >= count))
+        let write = self.shared.state.lock().buffer.own(key, usize::MAX)?;
+        Ok(write.is_some_and(|write| write.position >= count))
     }
 
     /// Whether any buffered key will contain the commit timestamp.
     pub fn has_unknown_keys(&self) -> bool {
-        let state = self.shared.state.lock();
-        !state.unknown.is_empty() || !state.spilled.unknown.is_empty()
+        self.shared.state.lock().buffer.has_unknown()
     }
 
     /// The total size of the buffered keys and values, in bytes.
     pub fn written_bytes(&self) -> usize {
-        let state = self.shared.state.lock();
-        state.written_bytes + state.spilled.runs.bytes()
+        self.shared.state.lock().buffer.bytes()
     }
 
     /// Checks the size of the buffered writes, as [`commit`](Self::commit) does.
@@ -311,39 +436,19 @@ impl ReadWrite {
 
     /// Marks the current position in the buffered writes, for [`rollback_to`](Self::rollback_to).
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint(self.shared.state.lock().count())
+        Savepoint(self.shared.state.lock().buffer.count())
     }
 
     /// Discards the writes buffered since the savepoint. Locks are kept.
     pub fn rollback_to(&self, savepoint: Savepoint) {
         let mut state = self.shared.state.lock();
         state.notes.roll_back(savepoint.0);
-        if savepoint.0 < state.spilled.count {
-            state.clear_memory();
-            state.spilled.count = savepoint.0;
-            state.spilled.runs.roll_back(savepoint.0);
-            state.spilled.unknown.retain(|of| of.first < savepoint.0);
-        }
-        while state.count() > savepoint.0 {
-            let Some((key, mut before)) = state.undo.pop() else { break };
-            if has_fault(plants::UNDO_LOSES_COLUMNS)
-                && let Some(Buffered { changed: Some((_, columns)), .. }) = &mut before
-            {
-                *columns = Columns::NONE;
-            }
-            state.held_bytes -=
-                state.writes.get(&key).map_or(0, |undone| ENTRY_BYTES + size(&key, &undone.value));
-            state.replace(&key, before);
-        }
-        if !state.unknown.is_empty() {
-            let left = state.writes.iter().filter_map(|(key, write)| write.unknown(key));
-            state.unknown = left.collect();
-        }
+        state.buffer.roll_back(savepoint.0);
     }
 
     /// The number of writes that reads through this handle see.
     pub fn visible_writes(&self) -> usize {
-        self.visible.min(self.shared.state.lock().count())
+        self.visible.min(self.shared.state.lock().buffer.count())
     }
 
     /// Returns a handle to the same transaction whose reads see only its first `count` writes.

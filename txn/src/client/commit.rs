@@ -21,7 +21,7 @@ use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use crate::{TOO_LATE, plants};
-use futures::future::{AbortHandle, BoxFuture};
+use futures::future::BoxFuture;
 use proto::operation::{Commit, CommitReply, Operation, Prepare};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
@@ -123,7 +123,7 @@ struct Ending<'a>(&'a ReadWrite);
 impl Drop for Ending<'_> {
     fn drop(&mut self) {
         self.0.release();
-        self.0.shared.state.lock().clear_memory();
+        self.0.shared.state.lock().buffer.clear_memory();
     }
 }
 
@@ -153,7 +153,7 @@ impl ReadWrite {
         if let Err(error) = &answer
             && error.is_aborted()
         {
-            self.shared.state.lock().abort = Some(error.clone());
+            self.shared.state.lock().failures.note_commit_abort(error.clone());
         }
         let receipt = answer?;
         self.commit_wait(receipt.timestamp).await?;
@@ -177,8 +177,8 @@ impl ReadWrite {
             return None;
         }
         let state = self.shared.state.lock();
-        let written = state.writes.keys().map(|key| placement.group_of(key));
-        let mut groups = state.locked.keys().copied().chain(written);
+        let written = state.buffer.in_memory().keys().map(|key| placement.group_of(key));
+        let mut groups = state.participants.with_locks().chain(written);
         let first = groups.next()?;
         let is_single = groups.all(|group| group == first);
         let to_leader = Some(router.round_trip(first)).filter(|known| !known.is_zero());
@@ -249,10 +249,10 @@ impl ReadWrite {
             .give_up_at(self.shared.inner.clock.now()?)
             .inspect_err(|_| self.release())?;
         let mut state = self.open_state()?;
-        state.spilled.failure.clone().map_or(Ok(()), Err)?;
+        state.buffer.check_read()?;
         state.notes.check_taken()?;
         state.check_size()?;
-        for (key, write) in &state.writes {
+        for (key, write) in state.buffer.in_memory() {
             stamp::check_places(key, write.value.as_ref(), &write.places)?;
         }
         match (state.phase, self.first_phase(&state)) {
@@ -268,7 +268,8 @@ impl ReadWrite {
         let (inner, limits) = (&self.shared.inner, self.shared.limits);
         let now = inner.clock.now()?;
         let Some(mut request) = self.attempt(now, yields)? else {
-            if self.shared.state.lock().bounds.before.is_some_and(|before| now.latest() >= before) {
+            if self.shared.state.lock().bounds.before().is_some_and(|before| now.latest() >= before)
+            {
                 return Err(Error::aborted(TOO_LATE));
             }
             let read_at = self.snapshot_timestamp().filter(|_| self.reads_optimistically());
@@ -286,8 +287,9 @@ impl ReadWrite {
             if is_late {
                 inner.router.measure_late(request.coordinator.group, now.latest(), ended.latest());
             }
-            self.shared.state.lock().locks_first.has_waited |=
-                is_late || ended.latest().since(now.latest()) >= LONG_WAIT;
+            if is_late || ended.latest().since(now.latest()) >= LONG_WAIT {
+                self.shared.state.lock().locks_first.note_wait();
+            }
         }
         if request.lost.load(Ordering::Relaxed) {
             // The keys have moved to an unknown group. Refresh the layout, or the next attempt
@@ -309,7 +311,7 @@ impl ReadWrite {
                 }
             }
             Ok(CommitReply::Returned) => {
-                state.asked.insert(coordinator.group);
+                state.participants.ask(coordinator.group);
                 state.phase.advance(if is_cancelled { Phase::Cancelled } else { Phase::Locking });
             }
             Err(Error::OutcomeUnknown { .. }) => {}
@@ -372,7 +374,7 @@ impl ReadWrite {
             _ => return phase,
         };
         state.phase.advance(next);
-        state.locks_first.stop.iter().for_each(AbortHandle::abort);
+        state.locks_first.stop_waiting();
         phase
     }
 
@@ -381,30 +383,20 @@ impl ReadWrite {
         let mut state = self.shared.state.lock();
         state.phase.check_wanted()?;
         let mut parts: BTreeMap<GroupId, Part> = BTreeMap::new();
-        for (group, ballot) in &state.locked {
-            parts.entry(*group).or_default().locked = Some(*ballot);
-        }
-        for (key, write) in &state.writes {
+        for (key, write) in state.buffer.in_memory() {
             let (group, key) = self.place(key, write, now.latest())?;
             parts.entry(group).or_default().write(key, write.clone());
         }
-        for (group, portions) in &state.portions {
-            parts.entry(*group).or_default().portions = *portions;
-        }
-        for (group, handover) in std::mem::take(&mut state.handovers) {
-            parts.entry(group).or_default().handover = Some(handover);
-        }
-        if let Some(group) = state.coordinator {
-            parts.entry(group).or_default();
-        }
+        state.participants.add_to(&mut parts);
         // If the answer to a read was lost, the group may hold locks that this client does not know
         // about. Send a rollback to release them before the time-out (X4).
-        for group in std::mem::take(&mut state.asked) {
+        for group in state.participants.take_asked() {
             if !parts.contains_key(&group) {
                 self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
             }
         }
-        let Some(group) = state.coordinator.or_else(|| coordinator_of(&parts)) else {
+        let Some(group) = state.participants.coordinator().or_else(|| coordinator_of(&parts))
+        else {
             state.phase.advance(Phase::Closed);
             return Ok(None);
         };
@@ -413,7 +405,7 @@ impl ReadWrite {
         let coordinator = Coordinator { group, known_until, answers_early };
         state.phase.advance(Phase::Sent { coordinator, is_cancelled: false });
         let participants = parts.keys().copied().filter(|other| *other != group).collect();
-        let (txn, age, before) = (self.id(), self.age(), state.bounds.before);
+        let (txn, age, before) = (self.id(), self.age(), state.bounds.before());
         let (lost, refusal) = Default::default();
         Ok(Some(Attempt {
             txn,

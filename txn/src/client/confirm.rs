@@ -8,7 +8,49 @@ use super::ReadWrite;
 use futures::future::BoxFuture;
 use proto::Error;
 
+/// The failures that the requests of an attempt have shown.
+#[derive(Default)]
+pub(super) struct Failures {
+    /// Whether a read has failed with `Aborted`.
+    is_aborted: bool,
+    /// Whether the last locking read has failed for lack of time or of a clock bound.
+    is_unanswered: bool,
+    /// Why this attempt was aborted.
+    abort: Option<Error>,
+    /// Why the attempt before was aborted.
+    earlier_abort: Option<Error>,
+}
+
+impl Failures {
+    pub fn again(&self) -> Failures {
+        Failures { earlier_abort: self.abort.clone(), ..Failures::default() }
+    }
+
+    /// Notes whether the last locking read has ended without an answer.
+    pub fn note_read(&mut self, is_unanswered: bool) {
+        self.is_unanswered = is_unanswered;
+    }
+
+    pub fn note_read_abort(&mut self, error: Error) {
+        (self.is_aborted, self.abort) = (true, Some(error));
+    }
+
+    pub fn note_commit_abort(&mut self, error: Error) {
+        self.abort = Some(error);
+    }
+}
+
 impl ReadWrite {
+    /// Whether a read has failed with `Aborted`.
+    pub fn is_aborted(&self) -> bool {
+        self.shared.state.lock().failures.is_aborted
+    }
+
+    /// The error with which a read or the commit of the attempt before was aborted, if any.
+    pub fn earlier_abort(&self) -> Option<Error> {
+        self.shared.state.lock().failures.earlier_abort.clone()
+    }
+
     /// Checks that the attempt still has all its locks, so that the rows it has read under them
     /// belong to one state. Does nothing once the client has ended the attempt.
     ///
@@ -16,7 +58,9 @@ impl ReadWrite {
     /// `Aborted` if a group has released the locks or does not answer. `DeadlineExceeded` after the
     /// transaction's deadline.
     pub async fn confirm_reads(&self) -> Result<(), Error> {
-        let Ok(known) = self.open_state().map(|state| state.abort.clone()) else { return Ok(()) };
+        let Ok(known) = self.open_state().map(|state| state.failures.abort.clone()) else {
+            return Ok(());
+        };
         known.map_or(Ok(()), Err)?;
         let abort = match Box::pin(self.keep_alive()).await {
             Ok(()) => return Ok(()),
@@ -32,7 +76,7 @@ impl ReadWrite {
     pub(super) fn end_after_failure(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             // A read without an answer explains the failure, and asking again would double the wait.
-            let is_unanswered = self.shared.state.lock().is_unanswered;
+            let is_unanswered = self.shared.state.lock().failures.is_unanswered;
             let confirmed = if is_unanswered { Ok(()) } else { self.confirm_reads().await };
             self.rollback().await;
             confirmed

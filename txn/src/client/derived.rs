@@ -28,7 +28,12 @@ impl ReadWrite {
     /// Fails if a temporary file cannot be read.
     pub fn first_written(&self, range: &KeyRange) -> Result<Option<Key>, Error> {
         let state = self.shared.state.lock();
-        Ok(state.own_in(range, false, self.visible).next().transpose()?.map(|write| write.key))
+        Ok(state
+            .buffer
+            .own_in(range, false, self.visible)
+            .next()
+            .transpose()?
+            .map(|write| write.key))
     }
 
     /// The write of a key that this handle sees, if there is one. `Some(None)` is a deletion.
@@ -36,6 +41,6 @@ impl ReadWrite {
     /// # Errors
     /// Fails if a temporary file cannot be read.
     pub fn own_write(&self, key: &Key) -> Result<Option<Option<Value>>, Error> {
-        Ok(self.shared.state.lock().own(key, self.visible)?.map(|write| write.value))
+        Ok(self.shared.state.lock().buffer.own(key, self.visible)?.map(|write| write.value))
     }
 }

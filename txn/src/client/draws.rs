@@ -110,9 +110,7 @@ impl ReadWrite {
             return Ok(Answer::Locked(first, aim != Aim::Rows));
         }
         // The leader has ended the attempt.
-        let state = &mut *self.shared.state.lock();
-        state.asked.remove(&group);
-        state.locked.remove(&group);
+        self.shared.state.lock().participants.forget(group);
         Ok(Answer::Taken(first, *at))
     }
 }

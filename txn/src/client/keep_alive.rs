@@ -41,7 +41,7 @@ impl ReadWrite {
     }
 
     async fn keep_alive_within(&self, limits: Limits, is_idle: bool) -> Result<(), Error> {
-        let locked: Vec<_> = self.open_state()?.locked.iter().map(|(g, b)| (*g, *b)).collect();
+        let locked = self.open_state()?.participants.ballots();
         let router = &self.shared.inner.router;
         let txn = self.shared.txn;
         let answers = try_join_all(locked.into_iter().map(|(group, ballot)| {
@@ -81,7 +81,9 @@ impl ReadWrite {
     /// Gives up the locks, as if an older transaction had taken them: the groups answer further
     /// requests with `Aborted`. Has no effect once the commit has begun.
     pub fn give_up_locks(&self) {
-        let Ok(asked) = self.open_state().map(|state| state.asked.clone()) else { return };
+        let Ok(asked) = self.open_state().map(|state| state.participants.asked().clone()) else {
+            return;
+        };
         self.forget_rows();
         for group in asked {
             self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });

@@ -87,7 +87,7 @@ impl ReadWrite {
                 let need = Need { is_change: need.is_change && may_lock_later, ..need };
                 let cache = may_repeat.then_some(&state.cache);
                 for (index, key) in keys.iter().enumerate() {
-                    let own = state.own(key, self.visible)?;
+                    let own = state.buffer.own(key, self.visible)?;
                     let cached = || cache?.get(key, &need);
                     let own = own.as_ref().filter(|_| {
                         !has_fault(plants::PREFETCH_HIDES_OWN_WRITE) || cached().is_none()
@@ -270,19 +270,20 @@ impl ReadWrite {
     ) -> Result<ReplyBody, Error> {
         let (held, operation) = {
             let mut state = self.open_state()?;
-            state.asked.insert(group);
-            let held = state.locked.get(&group).copied();
+            let held = state.participants.ask(group);
             let operation = operation(held.is_some());
             if let Some(selection) = operation.selection() {
                 state.prefetched.note_request(selection);
             }
             match operation.selection() {
                 Some(Selection::Plain(ReadSet::Keys(keys))) => {
-                    keys.iter().for_each(|key| state.touch(key))
+                    keys.iter().for_each(|key| state.uses.touch(key))
                 }
-                Some(Selection::Plain(ReadSet::Range { range, .. })) => state.touch(&range.start),
+                Some(Selection::Plain(ReadSet::Range { range, .. })) => {
+                    state.uses.touch(&range.start)
+                }
                 Some(Selection::Ranges(read)) => {
-                    read.ranges.iter().for_each(|range| state.touch(&range.start))
+                    read.ranges.iter().for_each(|range| state.uses.touch(&range.start))
                 }
                 _ => {}
             }
@@ -294,20 +295,20 @@ impl ReadWrite {
         let answer = if may_wait { self.await_locks(group, call).await } else { call.await };
         trip.into_iter().for_each(super::Trips::end);
         let mut state = self.shared.state.lock();
-        state.is_unanswered = match &answer {
+        let is_unanswered = match &answer {
             Err(Error::Conflict(_)) => self.may_wait,
             answer => {
                 matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }))
             }
         };
+        state.failures.note_read(is_unanswered);
         let answer = answer
             .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
         let reply = answer?;
         if let ReplyBody::Read { ahead, .. } | ReplyBody::SafeTime(ahead) = &reply.body {
             state.seen = state.seen.max(*ahead);
         }
-        let first = *state.locked.entry(group).or_insert(reply.ballot);
-        if first != reply.ballot {
+        if state.participants.note_locks(group, reply.ballot) != reply.ballot {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
             return Err(state.note_abort(Error::aborted(format!("{group} changed its leader"))));
         }

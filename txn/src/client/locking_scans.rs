@@ -117,7 +117,7 @@ impl ReadWrite {
     fn check_known(&self, ranges: &[KeyRange]) -> Result<(), Error> {
         let state = self.shared.state.lock();
         for range in ranges {
-            if state.has_unknown_in(range, self.visible)? {
+            if state.buffer.has_unknown_in(range, self.visible)? {
                 let what = "the transaction has written rows whose keys get its commit timestamp; \
                             such rows cannot be read before the commit";
                 return Err(Error::FailedPrecondition(what.into()));
@@ -186,14 +186,15 @@ impl ReadWrite {
     /// little however much the transaction has written.
     fn with_own(&self, group: GroupId, read: &RangeRead, mut page: Page) -> Result<Page, Error> {
         let state = self.shared.state.lock();
-        if self.visible.min(state.count()) == 0 {
+        if self.visible.min(state.buffer.count()) == 0 {
             return Ok(page);
         }
         let placement: &dyn Placement = self.shared.inner.placement.as_ref();
         let covered = read.of(read.covered(page.resume.as_ref()));
         let (mut own, mut rows, mut bytes) = (Vec::<Write>::new(), 0, 0);
-        for write in
-            covered.in_order().flat_map(|range| state.own_in(range, read.is_backward, self.visible))
+        for write in covered
+            .in_order()
+            .flat_map(|range| state.buffer.own_in(range, read.is_backward, self.visible))
         {
             if let Some(last) =
                 own.last().filter(|_| rows > u64::from(read.rows) || bytes > OWN_BYTES_MAX)

@@ -7,7 +7,7 @@ use super::buffer::Buffered;
 use super::phase::{Phase, cancelled};
 use super::read_write::{ReadWrite, State};
 use super::runs::Entry;
-use futures::future::{AbortHandle, Abortable, BoxFuture, try_join_all};
+use futures::future::{AbortHandle, AbortRegistration, Abortable, BoxFuture, try_join_all};
 use proto::{Error, GroupId, Key, operation::Intent, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,32 +15,52 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct LocksFirst {
     /// Whether the work is repeated after an abort.
-    pub is_repeatable: bool,
+    is_repeatable: bool,
     /// Whether the commit of this attempt or an earlier one has waited in vain.
-    pub has_waited: bool,
+    has_waited: bool,
     /// Ends the wait.
-    pub stop: Option<AbortHandle>,
+    stop: Option<AbortHandle>,
 }
 
 impl LocksFirst {
     pub fn again(&self) -> LocksFirst {
         LocksFirst { stop: None, ..*self }
     }
+
+    pub fn note_repeatable(&mut self) {
+        self.is_repeatable = true;
+    }
+
+    /// Notes that a commit has waited in vain.
+    pub fn note_wait(&mut self) {
+        self.has_waited = true;
+    }
+
+    /// Begins a wait, which [`stop_waiting`](Self::stop_waiting) ends.
+    fn begin_wait(&mut self) -> AbortRegistration {
+        let (stop, registration) = AbortHandle::new_pair();
+        self.stop = Some(stop);
+        registration
+    }
+
+    pub fn stop_waiting(&self) {
+        self.stop.iter().for_each(AbortHandle::abort);
+    }
 }
 
 impl State {
     /// The writes that may still have to wait for a lock.
     fn unclaimed(&self) -> impl Iterator<Item = (&Key, &Buffered)> {
-        self.writes.iter().filter(|(key, write)| !self.cache.holds(key, &write.claim()))
+        self.buffer.in_memory().iter().filter(|(key, write)| !self.cache.holds(key, &write.claim()))
     }
 }
 
 impl ReadWrite {
     /// The phase in which the commit begins.
     pub(super) fn first_phase(&self, state: &State) -> Phase {
-        match state.bounds.first_phase {
+        match state.bounds.first_phase() {
             Some(Phase::Binding) => Phase::Binding,
-            _ if self.is_large(state) && state.portions.is_empty() => Phase::Staging,
+            _ if self.is_large(state) && !state.participants.has_portions() => Phase::Staging,
             None if !self.locks_first(state) => Phase::Binding,
             _ => Phase::Locking,
         }
@@ -53,23 +73,24 @@ impl ReadWrite {
             return state.unclaimed().next().is_some(); // G23
         }
         let (LocksFirst { is_repeatable, has_waited, .. }, hook) =
-            (&state.locks_first, &state.bounds.hook);
-        let is_explicit =
-            !is_repeatable && !state.has_assumed && (hook.is_some() || self.sizes().lifts_limits);
-        let written = state.writes.keys().map(|key| self.shared.inner.placement.group_of(key));
+            (&state.locks_first, state.bounds.hook());
+        let is_explicit = !is_repeatable
+            && !state.assumption.is_made()
+            && (hook.is_some() || self.sizes().lifts_limits);
+        let written =
+            state.buffer.in_memory().keys().map(|key| self.shared.inner.placement.group_of(key));
         self.shared.limits.outlasts_waits
             && (is_explicit || *has_waited)
             && state.unclaimed().any(|(_, write)| *has_waited || !stamp::is_in_key(&write.places))
-            && (state.written_bytes > super::LONG_BYTES
-                || BTreeSet::from_iter(state.locked.keys().copied().chain(written)).len() > 1)
+            && (state.buffer.written_bytes() > super::LONG_BYTES
+                || BTreeSet::from_iter(state.participants.with_locks().chain(written)).len() > 1)
     }
 
     /// Goes from `Staging` or `Locking` through `Binding`. Keep-alives and a cancellation apply.
     pub(super) fn wait_and_bind(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let (stop, registration) = AbortHandle::new_pair();
-            self.shared.state.lock().locks_first.stop = Some(stop);
-            let hook = self.shared.state.lock().bounds.hook.clone();
+            let registration = self.shared.state.lock().locks_first.begin_wait();
+            let hook = self.shared.state.lock().bounds.hook().cloned();
             let is_large = matches!(self.phase(), Phase::Staging);
             let work = async {
                 if is_large {

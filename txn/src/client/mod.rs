@@ -44,6 +44,7 @@ mod observed;
 mod optimistic;
 mod options;
 mod part;
+mod participants;
 mod phase;
 mod pins;
 mod placement;
@@ -486,7 +487,7 @@ impl Client {
         Fut: Future<Output = Result<T, E>>,
     {
         let retries_max = txn.shared.options.retries_max.unwrap_or(self.inner.config.retries_max);
-        txn.shared.state.lock().locks_first.is_repeatable = true;
+        txn.shared.state.lock().locks_first.note_repeatable();
         let mut attempt = 0;
         loop {
             let mut is_unknown = false;

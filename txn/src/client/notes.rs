@@ -6,7 +6,7 @@
 use super::buffer::{Buffered, size};
 use super::commit::LONG_BYTES;
 use super::read_write::ReadWrite;
-use super::runs::{Entry, Merged, Runs};
+use super::runs::{Entry, Merged, Run, Runs};
 use crate::plants;
 use proto::plant::has_fault;
 use proto::{Error, GroupId, Key, KeyRange, Value, stamp};
@@ -22,12 +22,12 @@ type Topic = Arc<dyn Any + Send + Sync>;
 #[derive(Default)]
 pub(super) struct Notes {
     /// Those in memory, oldest first. Each key begins with the id of its topic.
-    pub entries: Vec<Entry>,
+    entries: Vec<Entry>,
     /// The size of `entries`.
-    pub bytes: usize,
+    bytes: usize,
     /// For each entry, the bytes up to it that count towards the limit of a commit.
     counted: Vec<usize>,
-    pub runs: Runs,
+    runs: Runs,
     /// Each topic, with the position of its first note.
     topics: BTreeMap<[u8; 4], (Topic, usize)>,
 }
@@ -46,8 +46,32 @@ impl Notes {
         }
     }
 
-    pub fn clear_memory(&mut self) {
+    /// Adds a note that needs about `bytes` in the commit.
+    fn add(&mut self, (id, topic): (u32, Topic), key: &[u8], note: Buffered, bytes: usize) {
+        let key = Key::from([&id.to_be_bytes()[..], key].concat());
+        self.topics.entry(id.to_be_bytes()).or_insert((topic, note.position));
+        self.bytes += size(&key, &note.value);
+        self.counted.push(self.counted_bytes() + bytes);
+        self.entries.push((key, note));
+    }
+
+    /// The notes in memory.
+    pub fn entries(&self) -> Vec<Entry> {
+        self.entries.clone()
+    }
+
+    /// Frees the memory, because `run` has its [`entries`](Self::entries).
+    pub fn spill_to(&mut self, run: Option<Run>) {
+        run.into_iter().for_each(|run| self.runs.add(run));
         (self.entries, self.bytes, self.counted) = Default::default();
+    }
+
+    pub fn runs_mut(&mut self) -> &mut Runs {
+        &mut self.runs
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub fn counted_bytes(&self) -> usize {
@@ -86,16 +110,11 @@ impl Iterator for TakenNotes {
 
 impl ReadWrite {
     /// Adds a note about the next write. It needs about `bytes` in the commit.
-    pub fn note(&self, (id, topic): (u32, Topic), key: &[u8], content: Value, bytes: usize) {
+    pub fn note(&self, topic: (u32, Topic), key: &[u8], content: Value, bytes: usize) {
         let mut state = self.shared.state.lock();
-        let key = Key::from([&id.to_be_bytes()[..], key].concat());
-        let note =
-            Buffered { value: Some(content), position: state.count(), ..Buffered::default() };
-        let notes = &mut state.notes;
-        notes.topics.entry(id.to_be_bytes()).or_insert((topic, note.position));
-        notes.bytes += size(&key, &note.value);
-        notes.counted.push(notes.counted_bytes() + bytes);
-        notes.entries.push((key, note));
+        let position = state.buffer.count();
+        let note = Buffered { value: Some(content), position, ..Buffered::default() };
+        state.notes.add(topic, key, note, bytes);
     }
 
     /// Whether the transaction has made a note with the topic `id`.
@@ -119,33 +138,34 @@ impl ReadWrite {
     pub fn coordinator_with(&self, bytes: usize, now: Timestamp) -> Option<GroupId> {
         let state = self.shared.state.lock();
         let mut parts: BTreeMap<GroupId, (bool, usize)> =
-            state.locked.keys().map(|group| (*group, (false, 0))).collect();
+            state.participants.with_locks().map(|group| (group, (false, 0))).collect();
         let mut total = bytes;
-        for (key, write) in &state.writes {
+        for (key, write) in state.buffer.in_memory() {
             let key = stamp::key_at(key, &write.places, now);
             let part = parts.entry(self.shared.inner.placement.group_of(&key)).or_default();
             *part = (part.0 || stamp::is_in_key(&write.places), part.1 + 1);
             total += size(&key, &write.value);
         }
         let best = parts.iter().max_by_key(|(_, part)| **part).map(|(group, _)| *group);
-        let is_large =
-            !state.spilled.runs.is_empty() || self.sizes().is_large(state.writes.len(), total);
+        let is_large = state.buffer.has_spilled()
+            || self.sizes().is_large(state.buffer.in_memory().len(), total);
         best.filter(|_| total <= LONG_BYTES || parts.len() == 1)
-            .filter(|_| !(is_large && state.spilled.may_be_large))
+            .filter(|_| !(is_large && state.capacity.may_be_large()))
     }
 
     /// Fixes the coordinator of a long commit: the group with the smallest part, as in
     /// `coordinator_of`. `more` has the keys and the sizes of the writes that will follow.
     pub fn fix_coordinator(&self, more: &[(Key, usize)], now: Timestamp) -> GroupId {
         let state = &mut *self.shared.state.lock();
-        let mut parts = BTreeMap::from_iter(state.locked.keys().map(|group| (*group, 0)));
-        let written = state.writes.iter();
+        let mut parts =
+            BTreeMap::from_iter(state.participants.with_locks().map(|group| (group, 0)));
+        let written = state.buffer.in_memory().iter();
         let written =
             written.map(|(key, of)| (stamp::key_at(key, &of.places, now), size(key, &of.value)));
         for (key, bytes) in written.chain(more.iter().cloned()) {
             *parts.entry(self.shared.inner.placement.group_of(&key)).or_default() += bytes;
         }
         let smallest = parts.into_iter().min_by_key(|(_, bytes)| *bytes);
-        *state.coordinator.get_or_insert(smallest.map_or(GroupId::ROOT, |(group, _)| group))
+        state.participants.fix_coordinator(smallest.map_or(GroupId::ROOT, |(group, _)| group))
     }
 }

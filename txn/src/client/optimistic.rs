@@ -112,7 +112,7 @@ impl ReadWrite {
     pub async fn validate_for_commit(&self) -> Result<(), Error> {
         let needs_it = self.isolation() == Isolation::Optimistic && {
             let state = self.shared.state.lock();
-            state.count() > 0 || !state.asked.is_empty()
+            state.buffer.count() > 0 || !state.participants.asked().is_empty()
         };
         if needs_it { Box::pin(self.validate()).await } else { Ok(()) }
     }

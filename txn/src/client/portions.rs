@@ -28,7 +28,7 @@ impl ReadWrite {
             .for_each(|(group, piece)| groups.entry(group).or_default().push(piece));
         for (group, ranges) in groups {
             self.send_stage(group, Vec::new(), Intent::Clear { ranges, unused_from }).await?;
-            self.shared.state.lock().portions.insert(group, 1);
+            self.shared.state.lock().participants.add_portion(group);
         }
         // The copy of an unfinished move may still have the rows. Its mover reads this.
         self.put_stamped(retired::last_clear(), vec![0; 8].into(), vec![0]);
@@ -37,12 +37,14 @@ impl ReadWrite {
 
     pub(super) fn is_large(&self, state: &State) -> bool {
         let sizes = self.sizes();
-        if !state.spilled.may_be_large || !sizes.is_large(state.writes.len(), state.written_bytes) {
-            return !state.spilled.runs.is_empty();
+        if !state.capacity.may_be_large()
+            || !sizes.is_large(state.buffer.in_memory().len(), state.buffer.written_bytes())
+        {
+            return state.buffer.has_spilled();
         }
         let mut groups: BTreeMap<GroupId, (usize, usize)> = BTreeMap::new();
-        !state.spilled.runs.is_empty()
-            || state.writes.iter().any(|(key, write)| {
+        state.buffer.has_spilled()
+            || state.buffer.in_memory().iter().any(|(key, write)| {
                 let (keys, bytes) =
                     groups.entry(self.shared.inner.placement.group_of(key)).or_default();
                 (*keys, *bytes) = (*keys + 1, *bytes + size(key, &write.value));
@@ -53,18 +55,8 @@ impl ReadWrite {
     /// Sends each full portion, and leaves the other writes in memory.
     pub(super) async fn stage(&self) -> Result<(), Error> {
         let (now, sizes) = (self.shared.inner.clock.now()?.latest(), self.sizes());
-        let discarded = self.shared.state.lock().discarded.clone();
-        let merged = {
-            let mut state = self.open_state()?;
-            let newer = std::mem::take(&mut state.writes).into_iter();
-            state.clear_memory();
-            std::mem::take(&mut state.spilled.runs).merged(
-                &KeyRange::all(),
-                false,
-                usize::MAX,
-                newer,
-            )
-        };
+        let discarded = self.shared.state.lock().buffer.discarded();
+        let merged = self.open_state()?.buffer.take_all();
         let mut open: BTreeMap<GroupId, (Vec<Entry>, usize)> = BTreeMap::new();
         let (mut sent, mut kept_bytes) = (FuturesOrdered::new(), 0);
         for next in merged {
@@ -100,14 +92,12 @@ impl ReadWrite {
         let mut state = self.open_state()?;
         open.into_values()
             .flat_map(|(entries, _)| entries)
-            .for_each(|(key, write)| state.buffer(key, write));
+            .for_each(|(key, write)| state.write(key, write));
         Ok(())
     }
 
     fn next_portion(&self, group: GroupId) -> Intent {
-        let portions = &mut self.shared.state.lock().portions;
-        let count = portions.entry(group).or_default();
-        Intent::Store(std::mem::replace(count, *count + 1))
+        Intent::Store(self.shared.state.lock().participants.add_portion(group))
     }
 
     /// The group and the key of a write. `now` stands in for the commit timestamp.

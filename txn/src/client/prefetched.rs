@@ -105,7 +105,7 @@ impl ShortWaits<'_> {
         let (since, keys) = self.txn.shared.state.lock().prefetched.take();
         let mut spare = Vec::new();
         for key in keys {
-            if self.txn.shared.state.lock().own(&key, usize::MAX)?.is_none() {
+            if self.txn.shared.state.lock().buffer.own(&key, usize::MAX)?.is_none() {
                 spare.push(key);
             }
         }

@@ -217,7 +217,7 @@ impl ReadWrite {
         let committing = committing.clone().lock_owned().await;
         let mut state = self.open_state()?;
         let mut writes = Vec::new();
-        for write in state.own_in(keys, false, usize::MAX) {
+        for write in state.buffer.own_in(keys, false, usize::MAX) {
             writes.push(write.map(|write| (write.key, write.value))?);
         }
         if writes.is_empty() {
@@ -231,7 +231,7 @@ impl ReadWrite {
         writes.retain(|(key, _)| !transient.iter().any(|range| range.contains(key)));
         let next = seen.with(Layer::of(writes.into_iter()));
         reserve(bytes(&next.layers).max(bytes(&seen.layers)))?;
-        state.discard(keys.clone());
+        state.buffer.discard(keys.clone());
         Ok(Some(Pending { next, _committing: committing }))
     }
 }

@@ -3,18 +3,22 @@
 //! Reads take locks at the group leaders (`locking_reads.rs`, `locking_scans.rs`). Writes are
 //! buffered (`buffer.rs`) until the commit (`commit.rs`), but the attempt's own reads see them.
 
+use super::absent::Assumption;
 use super::batch::Batches;
 use super::bounds::Bounds;
-use super::buffer::Buffered;
+use super::buffer::Buffer;
 use super::cache::Cache;
+use super::confirm::Failures;
 use super::locks_first::LocksFirst;
 use super::notes::Notes;
 use super::options::{Limits, TransactionOptions};
+use super::participants::Participants;
 use super::phase::{Phase, ended};
 use super::prefetched::PrefetchedLocks;
 use super::releases::Numbers;
-use super::spill::Spilled;
+use super::spill::Capacity;
 use super::table_locks::LockedTables;
+use super::uses::Uses;
 use super::views::Reads;
 use super::waits::{Waiting, Waits};
 use super::{Begin, CommitLease, Inner, Isolation, Snapshot};
@@ -24,8 +28,7 @@ use proto::command::Handover;
 use proto::locking::Aim;
 use proto::operation::Operation;
 use proto::request::{Age, LockMode};
-use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
-use std::collections::{BTreeMap, BTreeSet};
+use proto::{Error, GroupId, TxnId};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use truetime::Timestamp;
@@ -77,63 +80,27 @@ pub(super) struct Shared {
     pub(super) private: OnceLock<Box<super::private::Seen>>,
 }
 
+/// The state of an attempt. Each part has a file of its own, and keeps its fields private.
 #[derive(Default)]
 pub(super) struct State {
     pub phase: Phase,
-    /// The writes in memory, indexed by key.
-    pub writes: BTreeMap<Key, Buffered>,
-    /// The total size of the keys and values in `writes`, in bytes.
-    pub written_bytes: usize,
-    /// The memory of `writes` and `undo`.
-    pub held_bytes: usize,
-    pub spilled: Spilled,
-    /// The number of staged portions in each group.
-    pub portions: BTreeMap<GroupId, u32>,
-    /// The coordinator, if the writes depend on it (Z25).
-    pub coordinator: Option<GroupId>,
+    pub buffer: Buffer,
+    pub capacity: Capacity,
+    /// The notes about the writes.
+    pub notes: Notes,
+    /// The stored rows that were read.
+    pub cache: Cache,
+    pub reads: Reads,
+    pub participants: Participants,
     pub locks_first: LocksFirst,
     pub bounds: Bounds,
     pub waits: Waits,
     pub numbers: Numbers,
     pub locked_tables: LockedTables,
     pub prefetched: PrefetchedLocks,
-    /// The keys whose writes the commit leaves out.
-    pub discarded: Option<KeyRange>,
-    /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
-    /// its previous entry.
-    pub undo: Vec<(Key, Option<Buffered>)>,
-    /// The ranges that the buffered stamped keys will fall into once the commit timestamp is filled
-    /// in.
-    pub(super) unknown: BTreeSet<KeyRange>,
-    /// The notes about the writes.
-    pub notes: Notes,
-    /// The stored rows that were read.
-    pub cache: Cache,
-    pub reads: Reads,
-    /// The groups where locks are held, with the ballot under which they were taken (X3).
-    pub locked: BTreeMap<GroupId, Ballot>,
-    /// The groups that were asked for locks, including those that have not answered.
-    pub asked: BTreeSet<GroupId>,
-    /// The key ids of the root tables in which the attempt has locked or written keys (Z14).
-    touched: BTreeSet<u32>,
-    /// The ids of the tables and objects that its statements rely on (G31).
-    pub uses: BTreeSet<u32>,
-    /// The range moves that take effect with the commit, keyed by group (S3).
-    pub handovers: BTreeMap<GroupId, Handover>,
-    /// Whether the attempt may assume that keys have no rows.
-    pub assumes: bool,
-    /// Whether the attempt has assumed that a key has no row.
-    pub has_assumed: bool,
-    /// Whether the attempt before has assumed that.
-    pub follows_assumption: bool,
-    /// Whether a read has failed with `Aborted`.
-    is_aborted: bool,
-    /// Whether the last locking read has failed for lack of time or of a clock bound.
-    pub is_unanswered: bool,
-    /// Why this attempt was aborted, as far as its requests have shown.
-    pub abort: Option<Error>,
-    /// Why the attempt before was aborted.
-    earlier_abort: Option<Error>,
+    pub uses: Uses,
+    pub assumption: Assumption,
+    pub failures: Failures,
     /// The newest commit timestamp that a read depended on, which is the highest `ahead` in any
     /// `ReplyBody::Read`. It may be in the future, because locks can be released to waiting
     /// transactions before the commit wait ends.
@@ -141,29 +108,20 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Notes the table of a key.
-    pub fn touch(&mut self, key: &[u8]) {
-        self.touched.extend(table_id(key));
-    }
-
     /// Notes that the attempt has lost locks. Further reads ask the groups, which refuse them.
     /// Returns `error`.
     pub fn note_abort(&mut self, error: Error) -> Error {
-        self.is_aborted = true;
+        self.failures.note_read_abort(error.clone());
         self.cache = Cache::default();
-        self.abort.insert(error).clone()
+        error
     }
-}
-
-fn table_id(key: &[u8]) -> Option<u32> {
-    proto::retired::table_of(key)?.last_chunk().copied().map(u32::from_be_bytes)
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
         let state = self.state.get_mut();
         if state.phase.is_open() {
-            for group in &state.asked {
+            for group in state.participants.asked() {
                 self.inner.router.post(*group, Operation::Rollback { txn: self.txn });
             }
         }
@@ -184,7 +142,7 @@ impl ReadWrite {
         let start = || observer.and_then(|observer| (observer.start)()).unwrap_or(now);
         let age = age.unwrap_or_else(|| Age { start: start(), first: txn });
         let state = Mutex::new(State {
-            spilled: Spilled::new(inner.sizes),
+            capacity: Capacity::new(inner.sizes),
             reads: Reads::new(isolation),
             waits: Waits::new(&waiting, isolation),
             ..State::default()
@@ -241,29 +199,13 @@ impl ReadWrite {
             age: Some(*age),
         };
         let next = ReadWrite::new(inner.clone(), begin, *limits, age.start);
-        next.shared.state.lock().follows_assumption = self.has_assumed();
-        next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
-        next.shared.state.lock().locks_first = self.shared.state.lock().locks_first.again();
+        {
+            let (before, mut state) = (self.shared.state.lock(), next.shared.state.lock());
+            state.assumption = before.assumption.again();
+            state.failures = before.failures.again();
+            state.locks_first = before.locks_first.again();
+        }
         next
-    }
-
-    /// The error with which a read or the commit of the attempt before was aborted, if any.
-    pub fn earlier_abort(&self) -> Option<Error> {
-        self.shared.state.lock().earlier_abort.clone()
-    }
-
-    /// Whether the attempt has locked or written keys of a root table with such a key id.
-    pub fn has_touched(&self, is_meant: impl Fn(&u32) -> bool) -> bool {
-        self.shared.state.lock().touched.iter().any(is_meant)
-    }
-
-    /// Whether the attempt may have written a key of this range, which lies in one root table.
-    pub fn has_written_in(&self, range: &KeyRange) -> bool {
-        let state = self.shared.state.lock();
-        // Staged writes have left the buffer.
-        !state.portions.is_empty()
-            && table_id(&range.start).is_none_or(|id| state.touched.contains(&id))
-            || state.own_in(range, false, usize::MAX).next().is_some()
     }
 
     /// Counts the later reads, also those of its snapshots, and returns their counter.
@@ -321,12 +263,7 @@ impl ReadWrite {
 
     /// Moves a range into or out of the group when the transaction commits (S3).
     pub(super) fn hand_over(&self, group: GroupId, handover: Handover) {
-        self.shared.state.lock().handovers.insert(group, handover);
-    }
-
-    /// Whether a read has failed with `Aborted`.
-    pub fn is_aborted(&self) -> bool {
-        self.shared.state.lock().is_aborted
+        self.shared.state.lock().participants.hand_over(group, handover);
     }
 
     /// Releases the locks and discards the buffered writes.
@@ -353,8 +290,8 @@ impl ReadWrite {
                 _ => return,
             }
             // Other handles may live on, and must not keep the files.
-            (state.spilled.runs, state.notes.runs) = Default::default();
-            std::mem::take(&mut state.asked)
+            (*state.buffer.runs_mut(), *state.notes.runs_mut()) = Default::default();
+            state.participants.take_asked()
         };
         for group in asked {
             self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });

@@ -141,7 +141,7 @@ impl ReadWrite {
         let Reads::Snapshot(reads) = &state.reads else { return by_claim };
         for key in reads.unverified() {
             // A key that gets the commit timestamp is new.
-            if let Some(write) = state.writes.get(key)
+            if let Some(write) = state.buffer.in_memory().get(key)
                 && !stamp::is_in_key(&write.places)
             {
                 by_claim.entry((write.claim(), write.is_derived)).or_default().push(key.clone());

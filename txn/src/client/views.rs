@@ -153,7 +153,9 @@ impl ReadWrite {
         let is_plain = self.isolation().is_read_committed()
             && self.visible_writes() == 0
             && self.private().is_none();
-        self.statement.clone().filter(|_| is_plain && self.shared.state.lock().portions.is_empty())
+        self.statement
+            .clone()
+            .filter(|_| is_plain && !self.shared.state.lock().participants.has_portions())
     }
 
     pub(super) fn strong_snapshot(&self) -> Result<Snapshot, Error> {

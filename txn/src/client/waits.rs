@@ -107,7 +107,7 @@ struct Marked<'t>(Option<&'t ReadWrite>);
 impl Drop for Marked<'_> {
     fn drop(&mut self) {
         let Some(ReadWrite { shared, .. }) = self.0 else { return };
-        let asked = shared.state.lock().asked.clone();
+        let asked = shared.state.lock().participants.asked().clone();
         for group in asked {
             shared
                 .inner
@@ -258,7 +258,7 @@ impl ReadWrite {
     /// A lost mark is sent again. One that stays can only cause an abort.
     fn set_mark(&self, is_stalled: bool) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            let asked = self.shared.state.lock().asked.clone();
+            let asked = self.shared.state.lock().participants.asked().clone();
             let (txn, limits) = (self.id(), self.shared.limits.at_most(STALLED_AFTER));
             let mark = |group| {
                 self.shared.inner.router.call_within(
