@@ -76,7 +76,7 @@ pub const CONTROLS: [(Fault, &str); 11] = [
     (sql::plants::TRUNCATE_SKIPPED, "loads"),
 ];
 /// See [`CONTROLS`].
-pub const SEEDS: u64 = 500;
+pub const SEEDS: u64 = 2_000;
 
 /// With tiny portions between continents, one schema change takes a minute.
 const TIME_LIMIT: Duration = Duration::from_secs(1_800);

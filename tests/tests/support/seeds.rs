@@ -26,7 +26,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("stream-early", 5),
     ("lanes-cached", 12),
     ("timestamp-split", 5),
-    ("retry-without-snapshot", 461),
+    ("retry-without-snapshot", 683),
     ("unproven-cascade", 148),
     ("early-synonym", 492),
     ("short-schema-lease", 78),
