@@ -243,6 +243,38 @@ fn a_file_without_a_header_has_one_separator_or_is_refused() {
 }
 
 #[test]
+fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
+    let universe = Universe::with(1, "CREATE TABLE t (a STRING(MAX), b STRING(MAX))");
+    let unclear = [
+        "a;1,5;\nb;2,5;\n",
+        "a;2,5;7\nb;3,5;8\n",
+        "a;1,5\nb;2,5\nc;3,5;x\n",
+        "1\tHe said \"yes\", then left\n2\t\"Fine\", she said\n",
+        "a, b\nc, d;e\nf, g\nh, i;j\n",
+    ];
+    for text in unclear {
+        import(&universe, text, &["--no-header"]).fails(&["two separators"]);
+    }
+    universe.file("new.csv", "1,5;2,5\n3,5;4,5\n5,5\n");
+    script(&universe, r"\copy u from new.csv --create --no-header").fails(&["1 cell where 2"]);
+    let decimal = ["--no-header", "--decimal", ","];
+    import(&universe, "a;2,5;7\nb;3,5;8\n", &decimal).fails(&["3 cells where 2"]);
+    let loads: [(&str, &[&str], &str); 5] = [
+        ("a;1,5;\nb;2,5;\n", &decimal, "1,5"),
+        ("a,\"p;q\"\nb,\"r;s\"\n", &decimal, "p;q"),
+        ("a,\"p;q\"\nb,\"r;s\"\n", &["--no-header"], "p;q"),
+        ("a;1,5\nb;2,5\nc;3\n", &["--no-header"], "1,5"),
+        ("a\tDoe, Jane\nb\tRoe, Rick\nc\tCher\n", &["--no-header"], "Doe, Jane"),
+    ];
+    for (text, options, first) in loads {
+        script(&universe, "DELETE FROM t WHERE TRUE;").ok();
+        import(&universe, text, options).ok();
+        let count = format!("SELECT COUNT(*) FROM t WHERE a = 'a' AND b = '{first}'");
+        assert_eq!(universe.query(&count), ["1"], "{text}");
+    }
+}
+
+#[test]
 fn no_cell_of_a_file_without_a_header_goes_into_a_hidden_key() {
     let universe = Universe::with(1, "CREATE TABLE t (a FLOAT64, b FLOAT64)");
     import(&universe, "1,2,7\n3,4,8\n", &["--no-header"]).fails(&["3 cells where 2"]);

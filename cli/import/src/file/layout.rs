@@ -7,9 +7,10 @@
 //! A line that begins with `#` is a comment only if it lacks the table's number of cells. Unless a
 //! header follows, it must also lack the separator.
 
-use super::cells::{Cell, shortened};
+use super::cells::{Cell, Cells, shortened};
 use super::document::unreadable;
 use super::records::{Dialect, NoRecord, Record, Records};
+use super::separator::{self, Reading};
 use super::{header, json};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
@@ -233,7 +234,7 @@ impl Head {
     /// of columns, and that list.
     ///
     /// # Errors
-    /// Two separators fit all rows.
+    /// Two separators fit the rows.
     fn fitting<'l>(
         &self,
         lists: &'l [Vec<String>],
@@ -244,37 +245,61 @@ impl Head {
         // Another quote must not divide a cell that has the usual one.
         let has_quotes =
             first.is_some_and(|line| line.text.contains('"') && !line.text.starts_with('\''));
+        let has_types = |names: &[String], row: &Cells| {
+            row.iter().zip(names).all(|(cell, name)| {
+                let target = columns.targets.iter().find(|target| target.name == *name);
+                cell.is_blank() || target.is_none_or(|target| may_be(cell, target))
+            })
+        };
+        let fits = |row: &Cells| {
+            let names = lists.iter().find(|names| names.len() == row.spans.len());
+            has_types(names.unwrap_or(&lists[0]), row)
+        };
+        // With a single column, separators are text.
+        let is_divided = lists.iter().any(|names| names.len() > 1);
+        let separator = if is_divided { self.separator(format, fits)? } else { None };
         let usual = self.dialects[0];
-        let mut found = Vec::new();
-        for dialect in
-            self.dialects.iter().filter(|other| !has_quotes || other.quote == usual.quote)
-        {
-            let mut records = self.records(*dialect);
-            records.retain(|(index, _)| !self.lines[*index].content().is_empty());
-            let widths = Vec::from_iter(records.iter().map(|(_, record)| record.cells.spans.len()));
-            if let Some(list) = lists.iter().position(|names| widths.first() == Some(&names.len()))
-            {
-                let targets = lists[list]
-                    .iter()
-                    .map(|name| columns.targets.iter().find(|target| target.name == *name));
-                let fits = |record: &Record| {
-                    let mut cells = record.cells.iter().zip(targets.clone());
-                    cells.all(|(cell, target)| {
-                        cell.is_blank() || target.is_none_or(|target| may_be(cell, target))
-                    })
-                };
-                let is_regular = widths[0] > 1
-                    && widths.iter().all(|width| *width == widths[0])
-                    && !is_decimal_comma(*dialect, format)
-                    && records.iter().any(|(_, record)| fits(record));
-                found.push((is_regular, list, *dialect));
-            }
-        }
-        found.sort_by_key(|(is_regular, list, _)| (!is_regular, *list));
-        let Some(&(_, list, best)) = found.first() else { return Ok((usual, &lists[0])) };
-        let regular = found.iter().filter(|(is_regular, ..)| *is_regular);
-        check_one_separator(regular.map(|(.., dialect)| dialect.delimiter))?;
-        Ok((best, &lists[list]))
+        let usual = Dialect { delimiter: separator.unwrap_or(usual.delimiter), ..usual };
+        let dialects = self.dialects.iter().filter(|other| {
+            (!has_quotes || other.quote == usual.quote)
+                && separator.is_none_or(|separator| other.delimiter == separator)
+        });
+        let found = dialects.filter_map(|dialect| {
+            let rows = self.rows(*dialect);
+            let width = rows.first()?.spans.len();
+            let list = lists.iter().position(|names| names.len() == width)?;
+            let is_regular = width > 1
+                && rows.iter().all(|row| row.spans.len() == width)
+                && rows.iter().any(fits);
+            Some((is_regular, list, *dialect))
+        });
+        let best = found.min_by_key(|(is_regular, list, _)| (!is_regular, *list));
+        Ok(best.map_or((usual, &lists[0]), |(_, list, dialect)| (dialect, &lists[list])))
+    }
+
+    /// The separator of a file without a header; see [`separator::choose`].
+    fn separator(
+        &self,
+        format: &Format,
+        fits: impl Fn(&Cells) -> bool,
+    ) -> Result<Option<u8>, String> {
+        let quote = self.regular_dialect().quote;
+        let dialects = self.dialects.iter().filter(|dialect| dialect.quote == quote);
+        let read = |of: &Dialect| Reading { separator: of.delimiter, rows: self.rows(*of) };
+        let has_decimal_comma = format.value_format.decimal.as_deref() == Some(",");
+        separator::choose(&self.lines, dialects.map(read).collect(), has_decimal_comma, fits)
+    }
+
+    /// The cells of the records, without empty lines. Misplaced quotes count as text, so that they
+    /// do not favour another separator.
+    fn rows(&self, dialect: Dialect) -> Vec<Cells> {
+        let records = self.records(dialect).into_iter();
+        let filled = records.filter(|(index, _)| !self.lines[*index].content().is_empty());
+        let cells = |(index, Record { cells, .. }): (usize, Record)| {
+            let unquoted = Dialect { quote: None, ..dialect };
+            if cells.spans.is_empty() { self.record(index, unquoted).cells } else { cells }
+        };
+        filled.map(cells).collect()
     }
 
     /// The records of the lines, each with the index of its first line.
@@ -321,25 +346,6 @@ impl Head {
         let delimiter = if is_given { self.dialects[0].delimiter } else { NO_DELIMITER };
         best.map_or(Dialect { delimiter, quote, ..self.dialects[0] }, |(_, dialect)| dialect)
     }
-}
-
-/// Refuses a file without a header if several separators fit all its rows.
-fn check_one_separator(mut fitting: impl Iterator<Item = u8>) -> Result<(), String> {
-    let Some(one) = fitting.next() else { return Ok(()) };
-    let Some(other) = fitting.find(|other| *other != one) else { return Ok(()) };
-    let [one, other] = [one, other].map(|separator| match separator {
-        b'\t' => "tab".to_owned(),
-        sign => format!("'{}'", char::from(sign)),
-    });
-    Err(format!(
-        "has no header, and two separators fit its rows\n\
-         Hint: add --delimiter {one} or --delimiter {other}; in COPY, the option is DELIMITER"
-    ))
-}
-
-/// Whether a comma cannot be the separator of bare cells, because it lies inside numbers.
-fn is_decimal_comma(dialect: Dialect, format: &Format) -> bool {
-    dialect.delimiter == b',' && format.value_format.decimal.as_deref() == Some(",")
 }
 
 /// Whether a line begins as an order number or a colour does: `#1001`.
@@ -413,18 +419,7 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     }
     let mut dialect = head.regular_dialect();
     if format.no_header {
-        let divides_evenly = |other: &&Dialect| {
-            let records = head.records(**other);
-            let mut widths = records.iter().map(|(_, record)| record.cells.spans.len());
-            widths.next().is_some_and(|first| first > 1 && widths.all(|width| width == first))
-        };
-        let others = head
-            .dialects
-            .iter()
-            .filter(|other| other.quote == dialect.quote && !is_decimal_comma(**other, format));
-        let even = Vec::from_iter(others.filter(divides_evenly).copied());
-        check_one_separator(even.iter().map(|even| even.delimiter))?;
-        dialect = even.first().copied().unwrap_or(dialect);
+        dialect.delimiter = head.separator(format, |_| true)?.unwrap_or(dialect.delimiter);
     }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes

@@ -18,5 +18,6 @@ pub mod objects;
 mod parquet;
 mod records;
 pub mod rows;
+mod separator;
 pub mod source;
 mod workbook;

@@ -1,0 +1,88 @@
+//! Chooses the separator of a CSV file without a header.
+//!
+//! Commas, semicolons and pipes also occur inside cells, and no names show which reading is meant.
+//! So every separator that divides half of the rows alike is a candidate, even if some rows then have too
+//! many or too few cells. Only the evidence in [`choose`] removes a candidate.
+
+use super::cells::{Cells, Kind};
+use command::input::Line;
+
+/// The first rows of a file, as one separator divides them.
+pub struct Reading {
+    pub separator: u8,
+    pub rows: Vec<Cells>,
+}
+
+impl Reading {
+    fn widths(&self) -> impl Iterator<Item = usize> {
+        self.rows.iter().map(|row| row.spans.len())
+    }
+
+    /// Whether at least half of the rows are divided into equally many cells. One of two rows is
+    /// too little.
+    fn is_candidate(&self) -> bool {
+        let divided = Vec::from_iter(self.widths().filter(|width| *width > 1));
+        let count = |width: &usize| divided.iter().filter(|other| *other == width).count();
+        divided.len() >= self.rows.len().min(2)
+            && divided.iter().any(|width| 2 * count(width) >= self.rows.len())
+    }
+
+    /// Whether another separator occurs only inside quotes.
+    fn quotes(&self, other: u8) -> bool {
+        let mut cells = self.rows.iter().flat_map(Cells::iter);
+        other != self.separator
+            && cells.all(|cell| cell.kind == Kind::Quoted || !cell.text.contains(char::from(other)))
+    }
+
+    /// Whether the separator is a comma that only some numbers or phrases have.
+    fn is_punctuation(&self, lines: &[Line]) -> bool {
+        let is_inside = |[left, right]: &[&str; 2]| {
+            right.starts_with(' ')
+                || left.ends_with(char::is_numeric) && right.starts_with(char::is_numeric)
+        };
+        let has_no_other =
+            |line: &Line| Vec::from_iter(line.text.split(',')).array_windows().all(is_inside);
+        self.separator == b','
+            && self.widths().min() != self.widths().max()
+            && lines.iter().all(has_no_other)
+    }
+}
+
+/// Returns the separator, or `None` if none is a candidate. `fits` tells whether the cells of a
+/// row have the types of the columns.
+///
+/// # Errors
+/// Two separators remain.
+pub fn choose(
+    lines: &[Line],
+    mut readings: Vec<Reading>,
+    has_decimal_comma: bool,
+    fits: impl Fn(&Cells) -> bool,
+) -> Result<Option<u8>, String> {
+    readings.retain(Reading::is_candidate);
+    let separators = readings.iter().map(|reading| reading.separator);
+    let quoted =
+        Vec::from_iter(separators.filter(|sign| readings.iter().any(|of| of.quotes(*sign))));
+    let objections: [&dyn Fn(&Reading) -> bool; 4] = [
+        &|reading| quoted.contains(&reading.separator),
+        &|reading| has_decimal_comma && reading.separator == b',',
+        &|reading| !reading.rows.iter().any(&fits),
+        &|reading| reading.is_punctuation(lines),
+    ];
+    for objection in objections {
+        if !readings.iter().all(objection) {
+            readings.retain(|reading| !objection(reading));
+        }
+    }
+    let [one, other, ..] = &readings[..] else {
+        return Ok(readings.first().map(|reading| reading.separator));
+    };
+    let [one, other] = [one, other].map(|reading| match reading.separator {
+        b'\t' => "tab".to_owned(),
+        sign => format!("'{}'", char::from(sign)),
+    });
+    Err(format!(
+        "has no header, and two separators fit its rows\n\
+         Hint: add --delimiter {one} or --delimiter {other}; in COPY, the option is DELIMITER"
+    ))
+}
