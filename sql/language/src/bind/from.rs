@@ -236,7 +236,7 @@ impl Binder<'_> {
             && (index.is_none() || self.environment.postgres.is_some())
         {
             refuse_if(index.is_some(), "FORCE_INDEX for a view")?;
-            catalog.check_meanings(object)?;
+            self.check_temporary(object)?;
             self.note_place(object.id, path, given);
             let relation = self.expanding(object, |binder| binder.view(name, view))?;
             let mut source = self.source_of(relation, Some(alias));

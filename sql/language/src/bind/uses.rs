@@ -78,6 +78,16 @@ impl Binder<'_> {
         result
     }
 
+    /// Refuses a temporary view whose text has got another meaning (G51).
+    pub(super) fn check_temporary(&self, view: &Object) -> Result<()> {
+        self.environment.catalog.check_meanings(view)?;
+        if view.meanings.is_none() || self.recorder.is_some() {
+            return Ok(());
+        }
+        // If the text cannot be bound, its expansion reports why.
+        declared(self.environment, view).map_or(Ok(()), |(_, uses, _)| view.check_found(&uses))
+    }
+
     /// Refuses a clause that earlier releases have ignored. Stored texts may still have it.
     pub(crate) fn refuse_new(&self, is_used: bool, feature: &str) -> Result<()> {
         super::refuse_if(is_used && self.expanded.is_empty(), feature)

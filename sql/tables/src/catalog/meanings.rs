@@ -3,7 +3,7 @@
 //! Other sessions do not see such a table or view. So they cannot rewrite its rows or its text when
 //! they rename a column, or a label of an enum.
 
-use super::{Catalog, Object, Table};
+use super::{Catalog, Object, Table, Uses};
 use crate::error::{Error, Result};
 use crate::postgres::Declared;
 
@@ -13,6 +13,31 @@ pub struct Meanings {
     /// The id of each column's table, its own id, and its name.
     columns: Vec<(u32, u32, String)>,
     enums: Vec<Declared>,
+    /// The columns that the binder has found, as in [`Uses::columns`].
+    found: Vec<Option<(u32, u32)>>,
+}
+
+impl Object {
+    /// Refuses a temporary view if a name in it now finds another column, for example that of an
+    /// outer query.
+    ///
+    /// # Errors
+    /// `Schema`.
+    pub fn check_found(&self, uses: &Uses) -> Result<()> {
+        let is_kept = self.meanings.as_ref().is_none_or(|meanings| meanings.found == uses.columns);
+        if is_kept { Ok(()) } else { Err(outdated(self)) }
+    }
+
+    /// The same temporary view, after its own session has replaced a view that it reads.
+    pub(crate) fn with_found(&self, uses: &Uses) -> Option<Object> {
+        let meanings = Meanings { found: uses.columns.clone(), ..self.meanings.clone()? };
+        Some(Object { meanings: Some(meanings), ..self.clone() })
+    }
+}
+
+fn outdated(view: &Object) -> Error {
+    let message = format!("a column or a label has changed since view `{}` was created", view.name);
+    Error::schema(message).with_hint("create the view again")
 }
 
 /// Whether an enum has all the labels of an earlier form, in their order.
@@ -34,11 +59,12 @@ fn keeps_places(earlier: Declared, later: Declared) -> bool {
 
 impl Catalog {
     /// What the names of a view mean now, if the view is temporary.
-    pub(crate) fn meanings_in(&self, view: &Object) -> Option<Meanings> {
+    pub(crate) fn meanings_in(&self, view: &Object, uses: &Uses) -> Option<Meanings> {
         if !self.is_temporary_name(&view.name) {
             return None;
         }
-        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new() };
+        let found = uses.columns.clone();
+        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new(), found };
         for id in self.sources(view) {
             meanings.enums.extend(self.objects.by_id(id).and_then(Object::declared));
             for column in self.by_id(id).into_iter().flat_map(|table| table.columns()) {
@@ -61,7 +87,7 @@ impl Catalog {
     /// # Errors
     /// `Schema`.
     pub fn check_meanings(&self, view: &Object) -> Result<()> {
-        let Some(Meanings { columns, enums }) = &view.meanings else { return Ok(()) };
+        let Some(Meanings { columns, enums, .. }) = &view.meanings else { return Ok(()) };
         let is_replaced = |(table, id, name): &(u32, u32, String)| {
             let named = self.by_id(*table).and_then(|table| table.definition().column_named(name));
             named.is_some_and(|column| column.id != *id)
@@ -70,9 +96,7 @@ impl Catalog {
             self.enum_now(*old).is_some_and(|now| !has_grown(*old, now) && !keeps_places(*old, now))
         };
         if columns.iter().any(is_replaced) || enums.iter().any(is_renamed) {
-            let message =
-                format!("a column or a label was renamed after view `{}` was created", view.name);
-            return Err(Error::schema(message).with_hint("create the view again"));
+            return Err(outdated(view));
         }
         Ok(())
     }

@@ -62,8 +62,8 @@ impl Draft<'_> {
             let catalog = self.catalog_after(outcome)?;
             match binder.resolve(&catalog, &object) {
                 Ok(uses) => {
-                    object.resolved = Some(uses.ids);
-                    object.meanings = catalog.meanings_in(&object);
+                    object.resolved = Some(uses.ids.clone());
+                    object.meanings = catalog.meanings_in(&object, &uses);
                 }
                 Err(error) if error.kind() == ErrorKind::Unsupported => {}
                 Err(error) => return Err(in_text(error)),

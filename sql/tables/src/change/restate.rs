@@ -27,21 +27,28 @@ impl Draft<'_> {
         for user in users {
             // An outdated temporary view must not become valid with its wrong meaning.
             let was = old.check_meanings(&user).and_then(|()| binder.resolve(&old, &user));
-            let Ok(was) = was else { continue };
-            let is_kept = |catalog: &Catalog, view: &Object| {
-                binder
-                    .resolve(catalog, view)
-                    .is_ok_and(|is| means_the_same(&was, &is, is_replacement))
+            let Some(was) = was.ok().filter(|was| user.check_found(was).is_ok()) else { continue };
+            let kept = |catalog: &Catalog, view: &Object| {
+                let is = binder.resolve(catalog, view).ok();
+                is.filter(|is| means_the_same(&was, is, is_replacement))
             };
-            if is_kept(&new, &user) {
+            if let Some(is) = kept(&new, &user) {
+                if let Some(view) = user.with_found(&is).filter(|_| is.columns != was.columns) {
+                    self.objects.insert(view.id, Some(view));
+                }
                 continue;
             }
             let unfinished = self.catalog_after(|table| table)?;
             let mut texts =
                 binder.restate(&old, &new, &user).into_iter().map(|text| user.with_query(text));
-            match texts.find(|view| is_kept(&new, view) && is_kept(&unfinished, view)) {
-                Some(view) => {
-                    let meanings = new.meanings_in(&view);
+            let with_meaning = |view: Object| {
+                kept(&new, &view)
+                    .filter(|_| kept(&unfinished, &view).is_some())
+                    .map(|is| (view, is))
+            };
+            match texts.find_map(with_meaning) {
+                Some((view, is)) => {
+                    let meanings = new.meanings_in(&view, &is);
                     self.objects.insert(view.id, Some(Object { meanings, ..view }));
                 }
                 None if binder.resolve(&new, &user).is_ok() => return Ok(Some(user.described())),
