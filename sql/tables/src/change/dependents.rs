@@ -4,6 +4,7 @@
 //! must mean the same. A text that was invalid before the statement forbids nothing.
 
 use super::draft::Draft;
+use super::restate::without_stars;
 use super::statement::{CreateObject, NewObject};
 use super::{Change, TableChange};
 use crate::catalog::formula::Formulas;
@@ -58,18 +59,20 @@ impl Draft<'_> {
     /// Binds a new view or function, and stores what it uses. A schema from Cloud Spanner must load
     /// even if a text has a feature that Meridian does not support.
     fn resolve_new(&mut self, mut object: Object, binder: &dyn Formulas) -> Result<()> {
+        let mut listed = None;
         for outcome in self.outcomes() {
             let catalog = self.catalog_after(outcome)?;
             match binder.resolve(&catalog, &object) {
                 Ok(uses) => {
                     object.resolved = Some(uses.ids.clone());
                     object.meanings = catalog.meanings_in(&object, &uses);
+                    listed = without_stars(&catalog, &object, &uses, binder);
                 }
                 Err(error) if error.kind() == ErrorKind::Unsupported => {}
                 Err(error) => return Err(in_text(error)),
             }
         }
-        self.objects.insert(object.id, Some(object));
+        self.objects.insert(object.id, Some(listed.unwrap_or(object)));
         Ok(())
     }
 

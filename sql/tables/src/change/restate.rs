@@ -60,6 +60,20 @@ impl Draft<'_> {
     }
 }
 
+/// A temporary view with a list of columns for each `*`. Another session that adds a column cannot
+/// restate the view, so it gets these lists when it is created.
+pub(super) fn without_stars(
+    catalog: &Catalog,
+    view: &Object,
+    was: &Uses,
+    binder: &dyn Formulas,
+) -> Option<Object> {
+    view.meanings.as_ref()?;
+    let listed = view.with_query(binder.restate(catalog, catalog, view).pop()?);
+    let is = binder.resolve(catalog, &listed).ok()?;
+    means_the_same(was, &is, false).then_some(listed)
+}
+
 /// Behind a replaced view, the columns of tables may be others.
 fn means_the_same(was: &Uses, is: &Uses, is_replacement: bool) -> bool {
     let mut results = was.results.iter().zip(&is.results);
