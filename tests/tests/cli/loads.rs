@@ -250,6 +250,7 @@ fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
         "a;2,5;7\nb;3,5;8\n",
         "a;1,5\nb;2,5\nc;3,5;x\n",
         "1\tHe said \"yes\", then left\n2\t\"Fine\", she said\n",
+        "1,5|a|b\n2,5|c\n3,5\n",
         "a, b\nc, d;e\nf, g\nh, i;j\n",
     ];
     for text in unclear {
@@ -280,6 +281,8 @@ fn no_cell_of_a_file_without_a_header_goes_into_a_hidden_key() {
     import(&universe, "1,2,7\n3,4,8\n", &["--no-header"]).fails(&["3 cells where 2"]);
     import(&universe, "1;1,5\n2;2,5\n", &["--no-header"]).ok();
     assert_eq!(universe.query("SELECT SUM(b) = 4 FROM t"), ["true"]);
+    let prices = Universe::with(1, "CREATE TABLE t (name STRING(MAX), price FLOAT64)");
+    import(&prices, "1;Milk;1,29\n2;Bread;2,10\n", &["--no-header"]).fails(&["two separators"]);
     universe.file("new.csv", "1,5;2,5\n3,5;4,25\n");
     let create = r"\copy u from new.csv --create --no-header";
     script(&universe, create).fails(&["--delimiter ',' or --delimiter ';'"]);

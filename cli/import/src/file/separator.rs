@@ -18,11 +18,12 @@ impl Reading {
         self.rows.iter().map(|row| row.spans.len())
     }
 
-    /// Whether at least half of the rows are divided into equally many cells. One of two rows is
-    /// too little.
-    fn is_candidate(&self) -> bool {
+    /// Whether at least half of the rows are divided, and, if `must_be_alike`, into equally many
+    /// cells. One of two rows is too little.
+    fn is_candidate(&self, must_be_alike: bool) -> bool {
         let divided = Vec::from_iter(self.widths().filter(|width| *width > 1));
-        let count = |width: &usize| divided.iter().filter(|other| *other == width).count();
+        let count =
+            |width| divided.iter().filter(|other| !must_be_alike || *other == width).count();
         divided.len() >= self.rows.len().min(2)
             && divided.iter().any(|width| 2 * count(width) >= self.rows.len())
     }
@@ -33,19 +34,17 @@ impl Reading {
         other != self.separator
             && cells.all(|cell| cell.kind == Kind::Quoted || !cell.text.contains(char::from(other)))
     }
+}
 
-    /// Whether the separator is a comma that only some numbers or phrases have.
-    fn is_punctuation(&self, lines: &[Line]) -> bool {
-        let is_inside = |[left, right]: &[&str; 2]| {
-            right.starts_with(' ')
-                || left.ends_with(char::is_numeric) && right.starts_with(char::is_numeric)
-        };
-        let has_no_other =
-            |line: &Line| Vec::from_iter(line.text.split(',')).array_windows().all(is_inside);
-        self.separator == b','
-            && self.widths().min() != self.widths().max()
-            && lines.iter().all(has_no_other)
-    }
+/// Whether there are commas, and all of them look like part of a number or a phrase.
+fn has_commas_as_text(lines: &[Line]) -> bool {
+    let is_inside = |[left, right]: &[&str; 2]| {
+        right.starts_with(' ')
+            || left.ends_with(char::is_numeric) && right.starts_with(char::is_numeric)
+    };
+    let has_no_other =
+        |line: &Line| Vec::from_iter(line.text.split(',')).array_windows().all(is_inside);
+    lines.iter().any(|line| line.text.contains(',')) && lines.iter().all(has_no_other)
 }
 
 /// Returns the separator, or `None` if none is a candidate. `fits` tells whether the cells of a
@@ -59,15 +58,21 @@ pub fn choose(
     has_decimal_comma: bool,
     fits: impl Fn(&Cells) -> bool,
 ) -> Result<Option<u8>, String> {
-    readings.retain(Reading::is_candidate);
+    // Such commas alone prove little, so the other separators stay more easily.
+    let are_commas_text = has_commas_as_text(lines);
+    let is_comma = |reading: &Reading| reading.separator == b',';
+    let is_favoured = |reading: &Reading| are_commas_text && !is_comma(reading);
+    readings.retain(|reading| reading.is_candidate(!is_favoured(reading)));
     let separators = readings.iter().map(|reading| reading.separator);
     let quoted =
         Vec::from_iter(separators.filter(|sign| readings.iter().any(|of| of.quotes(*sign))));
     let objections: [&dyn Fn(&Reading) -> bool; 4] = [
         &|reading| quoted.contains(&reading.separator),
-        &|reading| has_decimal_comma && reading.separator == b',',
-        &|reading| !reading.rows.iter().any(&fits),
-        &|reading| reading.is_punctuation(lines),
+        &|reading| has_decimal_comma && is_comma(reading),
+        &|reading| !is_favoured(reading) && !reading.rows.iter().any(&fits),
+        &|reading| {
+            are_commas_text && is_comma(reading) && reading.widths().min() != reading.widths().max()
+        },
     ];
     for objection in objections {
         if !readings.iter().all(objection) {
