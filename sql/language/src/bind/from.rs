@@ -189,6 +189,10 @@ impl Binder<'_> {
             }
             call => return self.dialect.table_function(self, call, left),
         };
+        if matches!(factor, TableFactor::NestedJoin { alias: Some(_), .. }) {
+            // The alias hides the tables of the join, and so their schemas.
+            source.names.iter_mut().for_each(|named| named.schema = None);
+        }
         alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
         Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
     }

@@ -331,6 +331,14 @@ impl Binder<'_> {
         }))
     }
 
+    /// The columns of the whole row that a path names, if it names one.
+    pub(super) fn row_at(&self, path: &[Ident]) -> Option<Vec<Named>> {
+        match self.levels.iter().rev().find_map(|level| level.find(path, self).ok()?)? {
+            Meaning::Row(columns) => Some(columns),
+            Meaning::Value(..) => None,
+        }
+    }
+
     /// The number of levels around the one that has the start of a path.
     pub(crate) fn depth_of(&self, path: &[Ident]) -> Option<usize> {
         self.levels.iter().rposition(|level| matches!(level.find(path, self), Ok(Some(_))))

@@ -167,16 +167,19 @@ impl Binder<'_> {
     }
 
     /// Notes that the text reads a whole row, which shows the names of its columns.
-    pub(crate) fn note_row(&mut self) {
+    pub(crate) fn note_row(&mut self, columns: &[Named]) {
+        let is_postgres = self.case() == Postgres;
         if let Some(recorder) = self.recording() {
             recorder.places.has_rows = true;
+            let derived = columns.iter().filter(|named| is_postgres && named.schema.is_none());
+            recorder.uses.row_fields.extend(derived.map(|named| named.name.clone()));
         }
     }
 
     /// Notes the value that a name stands for.
     pub(crate) fn note_value(&mut self, path: &[Ident], value: &Operand) {
-        if matches!(value.expr.data_type, scalar::Type::Struct(_)) {
-            self.note_row();
+        if self.recorder.is_some() && matches!(value.expr.data_type, scalar::Type::Struct(_)) {
+            self.note_row(&self.row_at(path).unwrap_or_default());
         }
         let depth = self.recorder.as_ref().and_then(|_| self.depth_of(path));
         if let Some(Recorder { uses, origins, .. }) = self.recording() {

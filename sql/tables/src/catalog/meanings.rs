@@ -15,6 +15,8 @@ pub struct Meanings {
     enums: Vec<Declared>,
     /// The columns that the binder has found, as in [`Uses::columns`].
     found: Vec<Option<(u32, u32)>>,
+    /// See [`Uses::row_fields`].
+    row_fields: Vec<String>,
 }
 
 impl Object {
@@ -24,7 +26,9 @@ impl Object {
     /// # Errors
     /// `Schema`.
     pub fn check_found(&self, uses: &Uses) -> Result<()> {
-        let is_kept = self.meanings.as_ref().is_none_or(|meanings| meanings.found == uses.columns);
+        let is_kept = self.meanings.as_ref().is_none_or(|meanings| {
+            meanings.found == uses.columns && meanings.row_fields == uses.row_fields
+        });
         if is_kept { Ok(()) } else { Err(outdated(self)) }
     }
 
@@ -63,8 +67,8 @@ impl Catalog {
         if !self.is_temporary_name(&view.name) {
             return None;
         }
-        let found = uses.columns.clone();
-        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new(), found };
+        let (found, row_fields) = (uses.columns.clone(), uses.row_fields.clone());
+        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new(), found, row_fields };
         for id in self.sources(view) {
             meanings.enums.extend(self.objects.by_id(id).and_then(Object::declared));
             for column in self.by_id(id).into_iter().flat_map(|table| table.columns()) {

@@ -15,6 +15,9 @@ pub struct Uses {
     pub columns: Vec<Option<(u32, u32)>>,
     /// For each name of a value, its line and column, and the depth of the scope that has it.
     pub scopes: BTreeSet<(u64, u64, usize)>,
+    /// The fields of each whole row of a subquery or a join. Unlike those of a table's row, they do
+    /// not follow the table.
+    pub row_fields: Vec<String>,
     /// The ids of the indexes that hints force.
     pub indexes: BTreeSet<u32>,
     /// The columns of the view, the result of the function, or the properties of the graph.

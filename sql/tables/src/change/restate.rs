@@ -78,6 +78,7 @@ pub(super) fn without_stars(
 fn means_the_same(was: &Uses, is: &Uses, is_replacement: bool) -> bool {
     let mut results = was.results.iter().zip(&is.results);
     was.ids == is.ids
+        && was.row_fields == is.row_fields
         && (is_replacement || was.columns == is.columns)
         && (was.columns.len(), was.results.len()) == (is.columns.len(), is.results.len())
         && results.all(|(old, new)| old.name == new.name && old.data_type.same_kind(&new.data_type))

@@ -30,7 +30,7 @@ impl Binder<'_> {
             E::QualifiedWildcard(name, _) => {
                 let columns =
                     self.parts_of(&SelectItemQualifiedWildcardKind::ObjectName(name.clone()))?;
-                self.note_row();
+                self.note_row(&columns);
                 Ok(crate::bind::scope::row_of(columns).into())
             }
             E::Tuple(fields) => self.row_constructor(fields),
