@@ -259,6 +259,7 @@ fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
     universe.file("new.csv", "1,5;2,5\n3,5;4,5\n5,5\n");
     script(&universe, r"\copy u from new.csv --create --no-header").fails(&["1 cell where 2"]);
     let decimal = ["--no-header", "--decimal", ","];
+    import(&universe, "1,5\n2,25\n", &decimal).fails(&["separators or decimal commas"]);
     import(&universe, "a;2,5;7\nb;3,5;8\n", &decimal).fails(&["3 cells where 2"]);
     let loads: [(&str, &[&str], &str); 5] = [
         ("a;1,5;\nb;2,5;\n", &decimal, "1,5"),

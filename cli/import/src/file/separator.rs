@@ -51,13 +51,14 @@ fn has_commas_as_text(lines: &[Line]) -> bool {
 /// row have the types of the columns.
 ///
 /// # Errors
-/// Two separators remain.
+/// Two separators remain, or only commas that may be decimal commas.
 pub fn choose(
     lines: &[Line],
     mut readings: Vec<Reading>,
     has_decimal_comma: bool,
     fits: impl Fn(&Cells) -> bool,
 ) -> Result<Option<u8>, String> {
+    let is_given = readings.len() == 1;
     // Such commas alone prove little, so the other separators stay more easily.
     let are_commas_text = has_commas_as_text(lines);
     let is_comma = |reading: &Reading| reading.separator == b',';
@@ -78,6 +79,11 @@ pub fn choose(
         if !readings.iter().all(objection) {
             readings.retain(|reading| !objection(reading));
         }
+    }
+    if has_decimal_comma && are_commas_text && !is_given && readings.iter().any(is_comma) {
+        return Err("has no header, and its commas can be separators or decimal commas\n\
+                    Hint: add --delimiter ',' for separators, or --delimiter ';' for one column"
+            .into());
     }
     let [one, other, ..] = &readings[..] else {
         return Ok(readings.first().map(|reading| reading.separator));
