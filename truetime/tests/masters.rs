@@ -78,19 +78,19 @@ fn epsilon_is_half_the_round_trip_and_grows_by_the_drift() {
     let clock = Masters::start(config(names(&masters), 400)).unwrap();
     wait_for_bound(&clock);
     // Takes one sample. A sample consists of ε, the time of the sample, the time of the last
-    // synchronisation, and the largest possible drift rate. Returns `None` if the clock was
+    // synchronisation, and the rate at which the bound grows. Returns `None` if the clock was
     // synchronised during the sample, or if the sample took too long.
     let look = || {
         let at = Instant::now();
         let before = clock.sources();
         let epsilon_us = clock.read().unwrap().interval.epsilon_us();
         let after = clock.sources();
-        let (low, high) = after.drift_measured_ppm.expect("a bound needs a rate");
+        let ppm = after.drift_applied_ppm.expect("a bound has a rate");
         let ago = before.synchronized_ago.expect("a bound needs a synchronisation");
         let calm = at.elapsed() < Duration::from_millis(5)
             && after.synchronized_ago.is_some_and(|later| later >= ago)
-            && before.drift_measured_ppm == after.drift_measured_ppm;
-        calm.then(|| (epsilon_us, at, at - ago, low.abs().max(high.abs()).max(200.0)))
+            && before.drift_applied_ppm == Some(ppm);
+        calm.then(|| (epsilon_us, at, at - ago, ppm))
     };
     let mut least_us = u64::MAX;
     let mut steps = 0;
@@ -109,8 +109,9 @@ fn epsilon_is_half_the_round_trip_and_grows_by_the_drift() {
             let passed_s = at.duration_since(then).as_secs_f64();
             let least_s = passed_s - 0.005;
             let most_s = passed_s + 0.005;
-            let expected = least_s * 200.0 - 2.0..=most_s * ppm * 1.01 + 2.0;
+            let expected = least_s * ppm - 2.0..=most_s * ppm * 1.01 + 2.0;
             assert!(expected.contains(&grown_us), "{grown_us} µs in {passed_s} s, {ppm} µs/s");
+            assert!(ppm >= 200.0, "{ppm} µs/s");
             steps += 1;
         }
         last = now;

@@ -182,7 +182,13 @@ impl Poller {
         if !self.answers.is_empty() || local_ns >= self.wake_at_ns {
             let answers = std::mem::take(&mut self.answers);
             let was_spanning = is_spanning(&self.daemon);
-            let out = lock(&self.daemon).step(local_ns, answers);
+            // The bound is published under the lock, so `sources` never describes a later one.
+            let mut daemon = lock(&self.daemon);
+            let out = daemon.step(local_ns, answers);
+            if let Some(bound) = out.bound {
+                self.steered.publish_since(self.mark, bound);
+            }
+            drop(daemon);
             if !was_spanning && is_spanning(&self.daemon) {
                 tracing::warn!(
                     "no majority of the time masters agrees; the bound spans their camps"
@@ -190,9 +196,6 @@ impl Poller {
             }
             self.wake_at_ns = out.wake_at_ns;
             self.ask(&out.ask);
-            if let Some(bound) = out.bound {
-                self.steered.publish_since(self.mark, bound);
-            }
         }
         let local_ns = self.steered.oscillator().now_ns();
         let left = Duration::from_nanos(self.wake_at_ns.saturating_sub(local_ns));
