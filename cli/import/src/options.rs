@@ -4,11 +4,14 @@ use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 use sql::Type;
 
+/// The separator of a file with one column. No text has this control character.
+pub(crate) const NO_DELIMITER: u8 = 0x1f;
+
 /// The format of a file. Options that are not given are detected automatically.
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "File format (detected by default)")]
 pub struct Format {
-    /// Use this separator between cells: one character, or `tab`.
+    /// Use this separator between cells: one character, `tab`, or `none` for a single column.
     #[arg(long, value_name = "CHAR", value_parser = separator)]
     pub delimiter: Option<u8>,
     /// Use this quote around cells: one character, or `none` to read quotes as ordinary characters.
@@ -163,7 +166,8 @@ fn character(text: &str) -> Result<u8, String> {
 fn separator(text: &str) -> Result<u8, String> {
     match text {
         "tab" | "\\t" => Ok(b'\t'),
-        other => character(other).map_err(|expected| format!("{expected}, or `tab`")),
+        "none" => Ok(NO_DELIMITER),
+        other => character(other).map_err(|expected| format!("{expected}, `tab` or `none`")),
     }
 }
 

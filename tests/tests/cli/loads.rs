@@ -252,6 +252,7 @@ fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
         "1\tHe said \"yes\", then left\n2\t\"Fine\", she said\n",
         "1,5|a|b\n2,5|c\n3,5\n",
         "a, b\nc, d;e\nf, g\nh, i;j\n",
+        "Doe, Jane\nSmith, John;42\nRoe, Rick\nPoe, Al\nLee, Bo\n",
     ];
     for text in unclear {
         import(&universe, text, &["--no-header"]).fails(&["two separators"]);
@@ -261,7 +262,8 @@ fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
     let decimal = ["--no-header", "--decimal", ","];
     import(&universe, "1,5\n2,25\n", &decimal).fails(&["separators or decimal commas"]);
     import(&universe, "a;2,5;7\nb;3,5;8\n", &decimal).fails(&["3 cells where 2"]);
-    let loads: [(&str, &[&str], &str); 5] = [
+    let loads: [(&str, &[&str], &str); 6] = [
+        ("\"a\";1,5\n\"b\";2,5\n", &["--no-header"], "1,5"),
         ("a;1,5;\nb;2,5;\n", &decimal, "1,5"),
         ("a,\"p;q\"\nb,\"r;s\"\n", &decimal, "p;q"),
         ("a,\"p;q\"\nb,\"r;s\"\n", &["--no-header"], "p;q"),
@@ -274,6 +276,22 @@ fn an_uneven_row_does_not_change_the_separator_of_a_file_without_a_header() {
         let count = format!("SELECT COUNT(*) FROM t WHERE a = 'a' AND b = '{first}'");
         assert_eq!(universe.query(&count), ["1"], "{text}");
     }
+}
+
+#[test]
+fn several_cells_do_not_go_into_a_single_column() {
+    let universe = Universe::with(1, "CREATE TABLE t (v STRING(MAX))");
+    for text in ["apple;2\npear;3\n", "1,\"a;b\"\n2,c\n", "1,2\n3,4\n", "a\tb\n"] {
+        import(&universe, text, &["--no-header"]).fails(&["one column", "--delimiter none"]);
+        import(&universe, text, &["--columns", "v"]).fails(&["one column"]);
+    }
+    import(&universe, "Smith, John\nDoe, Jane\n", &["--no-header"]).ok();
+    import(&universe, "a;2\nb,3\n", &["--no-header", "--delimiter", "none"]).ok();
+    import(&universe, "c;2\nd;3\n", &["--columns", "v,"]).ok();
+    assert_eq!(
+        universe.query("SELECT STRING_AGG(v, '/' ORDER BY v) FROM t"),
+        ["\"Doe, Jane/Smith, John/a;2/b,3/c/d\""]
+    );
 }
 
 #[test]

@@ -396,7 +396,7 @@ fn count(record: &Record, expected: usize) -> String {
     let hint = if record.raw.starts_with('#') {
         format!("if the line is a comment, --omit-lines {} leaves it out", record.line)
     } else {
-        "a text with a separator needs quotes".into()
+        "a text with a separator needs quotes; without a header, --columns names the cells".into()
     };
     let found = plural(record.cells.spans.len(), "cell");
     format!("{found} where {expected} are expected\nHint: {hint}")

@@ -12,10 +12,11 @@ use super::document::unreadable;
 use super::records::{Dialect, NoRecord, Record, Records};
 use super::separator::{self, Reading};
 use super::{header, json};
-use crate::columns::Columns;
-use crate::options::{Format, Quote};
+use crate::columns::{Columns, Target};
+use crate::options::{Format, NO_DELIMITER, Quote};
 use crate::values::guess::{is_data, may_be};
 use command::input::{Line, Lines};
+use sql::Type;
 use std::cmp::Reverse;
 use std::io::Cursor;
 
@@ -26,8 +27,6 @@ const COMMENTS_MAX: usize = 10_000;
 pub const COMMENT: &str =
     "skipped as a comment, because it begins with # and has other cells than the header";
 const DELIMITERS: [u8; 4] = *b",;\t|";
-/// The separator of a file with one column. No text has this control character.
-const NO_DELIMITER: u8 = 0x1f;
 const QUOTES: [Quote; 2] = [Quote(Some(b'"')), Quote(Some(b'\''))];
 
 /// The layout of a file.
@@ -234,7 +233,7 @@ impl Head {
     /// of columns, and that list.
     ///
     /// # Errors
-    /// Two separators fit the rows.
+    /// Two separators fit the rows, or one divides the rows of a single column.
     fn fitting<'l>(
         &self,
         lists: &'l [Vec<String>],
@@ -255,9 +254,19 @@ impl Head {
             let names = lists.iter().find(|names| names.len() == row.spans.len());
             has_types(names.unwrap_or(&lists[0]), row)
         };
-        // With a single column, separators are text.
-        let is_divided = lists.iter().any(|names| names.len() > 1);
-        let separator = if is_divided { self.separator(format, fits)? } else { None };
+        let separator = if lists.iter().any(|names| names.len() > 1) {
+            self.separator(format, fits)?
+        } else {
+            // Any other type refuses a line with several cells by itself.
+            let is_text = |target: &Target| {
+                matches!(target.data_type, Type::String(_)) && lists[0].contains(&target.name)
+            };
+            let readings = self.readings();
+            if readings.len() > 1 && columns.targets.iter().any(is_text) {
+                separator::check_undivided(&self.lines, &readings)?;
+            }
+            None
+        };
         let usual = self.dialects[0];
         let usual = Dialect { delimiter: separator.unwrap_or(usual.delimiter), ..usual };
         let dialects = self.dialects.iter().filter(|other| {
@@ -283,11 +292,15 @@ impl Head {
         format: &Format,
         fits: impl Fn(&Cells) -> bool,
     ) -> Result<Option<u8>, String> {
+        let has_decimal_comma = format.value_format.decimal.as_deref() == Some(",");
+        separator::choose(&self.lines, self.readings(), has_decimal_comma, fits)
+    }
+
+    /// The rows with each separator that the file can have.
+    fn readings(&self) -> Vec<Reading> {
         let quote = self.regular_dialect().quote;
         let dialects = self.dialects.iter().filter(|dialect| dialect.quote == quote);
-        let read = |of: &Dialect| Reading { separator: of.delimiter, rows: self.rows(*of) };
-        let has_decimal_comma = format.value_format.decimal.as_deref() == Some(",");
-        separator::choose(&self.lines, dialects.map(read).collect(), has_decimal_comma, fits)
+        dialects.map(|of| Reading { separator: of.delimiter, rows: self.rows(*of) }).collect()
     }
 
     /// The cells of the records, without empty lines. Misplaced quotes count as text, so that they

@@ -4,7 +4,7 @@
 //! So every separator that divides half of the rows alike is a candidate, even if some rows then have too
 //! many or too few cells. Only the evidence in [`choose`] removes a candidate.
 
-use super::cells::{Cells, Kind};
+use super::cells::{Cell, Cells, Kind};
 use command::input::Line;
 
 /// The first rows of a file, as one separator divides them.
@@ -18,21 +18,37 @@ impl Reading {
         self.rows.iter().map(|row| row.spans.len())
     }
 
-    /// Whether at least half of the rows are divided, and, if `must_be_alike`, into equally many
-    /// cells. One of two rows is too little.
-    fn is_candidate(&self, must_be_alike: bool) -> bool {
+    /// Whether at least half of the rows are divided into equally many cells. One of two rows is too
+    /// little.
+    fn is_candidate(&self) -> bool {
         let divided = Vec::from_iter(self.widths().filter(|width| *width > 1));
-        let count =
-            |width| divided.iter().filter(|other| !must_be_alike || *other == width).count();
+        let count = |width| divided.iter().filter(|other| *other == width).count();
         divided.len() >= self.rows.len().min(2)
             && divided.iter().any(|width| 2 * count(width) >= self.rows.len())
     }
 
+    fn cells(&self) -> impl Iterator<Item = Cell<'_>> {
+        self.rows.iter().flat_map(Cells::iter)
+    }
+
+    fn has_stray_quotes(&self) -> bool {
+        self.cells().any(|cell| cell.kind != Kind::Quoted && cell.text.contains('"'))
+    }
+
+    /// The separator, as `--delimiter` takes it.
+    fn option(&self) -> String {
+        match self.separator {
+            b'\t' => "tab".to_owned(),
+            sign => format!("'{}'", char::from(sign)),
+        }
+    }
+
     /// Whether another separator occurs only inside quotes.
     fn quotes(&self, other: u8) -> bool {
-        let mut cells = self.rows.iter().flat_map(Cells::iter);
         other != self.separator
-            && cells.all(|cell| cell.kind == Kind::Quoted || !cell.text.contains(char::from(other)))
+            && self
+                .cells()
+                .all(|cell| cell.kind == Kind::Quoted || !cell.text.contains(char::from(other)))
     }
 }
 
@@ -59,16 +75,22 @@ pub fn choose(
     fits: impl Fn(&Cells) -> bool,
 ) -> Result<Option<u8>, String> {
     let is_given = readings.len() == 1;
-    // Such commas alone prove little, so the other separators stay more easily.
+    // Such commas alone prove little, so a single row speaks for another separator.
     let are_commas_text = has_commas_as_text(lines);
     let is_comma = |reading: &Reading| reading.separator == b',';
     let is_favoured = |reading: &Reading| are_commas_text && !is_comma(reading);
-    readings.retain(|reading| reading.is_candidate(!is_favoured(reading)));
+    let has_rival = |reading: &Reading| is_favoured(reading) && reading.widths().any(|of| of > 1);
+    let are_commas_candidates = readings.iter().any(|of| is_comma(of) && of.is_candidate());
+    readings
+        .retain(|reading| reading.is_candidate() || are_commas_candidates && has_rival(reading));
+    let has_clean_quotes = readings.iter().any(|reading| !reading.has_stray_quotes());
     let separators = readings.iter().map(|reading| reading.separator);
     let quoted =
         Vec::from_iter(separators.filter(|sign| readings.iter().any(|of| of.quotes(*sign))));
-    let objections: [&dyn Fn(&Reading) -> bool; 4] = [
+    let objections: [&dyn Fn(&Reading) -> bool; 5] = [
         &|reading| quoted.contains(&reading.separator),
+        // Files with tabs or pipes often have no quoting, so their stray quotes prove nothing.
+        &|reading| has_clean_quotes && is_comma(reading) && reading.has_stray_quotes(),
         &|reading| has_decimal_comma && is_comma(reading),
         &|reading| !is_favoured(reading) && !reading.rows.iter().any(&fits),
         &|reading| {
@@ -88,12 +110,27 @@ pub fn choose(
     let [one, other, ..] = &readings[..] else {
         return Ok(readings.first().map(|reading| reading.separator));
     };
-    let [one, other] = [one, other].map(|reading| match reading.separator {
-        b'\t' => "tab".to_owned(),
-        sign => format!("'{}'", char::from(sign)),
-    });
+    let [one, other] = [one, other].map(Reading::option);
     Err(format!(
         "has no header, and two separators fit its rows\n\
          Hint: add --delimiter {one} or --delimiter {other}; in COPY, the option is DELIMITER"
+    ))
+}
+
+/// Refuses rows for a single column if they look like several. A comma before a space, as in
+/// `Smith, John`, is text.
+///
+/// # Errors
+/// A separator is a candidate.
+pub fn check_undivided(lines: &[Line], readings: &[Reading]) -> Result<(), String> {
+    let is_phrase = |line: &Line| line.text.split(',').skip(1).all(|rest| rest.starts_with(' '));
+    let is_text = |reading: &Reading| reading.separator == b',' && lines.iter().all(is_phrase);
+    let Some(reading) = readings.iter().find(|of| of.is_candidate() && !is_text(of)) else {
+        return Ok(());
+    };
+    Err(format!(
+        "has rows that {} divides, but one column is expected\n\
+         Hint: --delimiter none reads whole lines, and --columns 'NAME,' the first of two cells",
+        reading.option()
     ))
 }
