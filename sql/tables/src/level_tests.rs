@@ -22,6 +22,7 @@ const ROWS_5: &str = include_str!("level_tests.txt");
 const ROWS_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
 const ROWS_7: &str = include_str!("../../../tests/levels/7/schemas.txt");
 const ROWS_8: &str = include_str!("../../../tests/levels/8/schemas.txt");
+const ROWS_9: &str = include_str!("../../../tests/levels/9/schemas.txt");
 /// Heads with options. `store` and `former` test them.
 const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/5/rows.txt"),
@@ -198,7 +199,7 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let levels = [ROWS_5, ROWS_6, ROWS_7, ROWS_8].concat();
+    let levels = [ROWS_5, ROWS_6, ROWS_7, ROWS_8, ROWS_9].concat();
     let rows =
         [CATALOGS, BATCHES, &levels, HEADS[0], HEADS[1], POSTGRES, PAUSED, HINDERED].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);

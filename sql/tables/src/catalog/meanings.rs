@@ -12,7 +12,7 @@ use crate::postgres::Declared;
 pub struct Meanings {
     /// The id of each column's table, its own id, and its name.
     columns: Vec<(u32, u32, String)>,
-    enums: Vec<Declared>,
+    enums: Vec<EnumVersion>,
     /// The columns that the binder has found, as in [`Uses::columns`].
     found: Vec<Option<(u32, u32)>>,
     /// See [`Uses::row_fields`].
@@ -44,21 +44,32 @@ fn outdated(view: &Object) -> Error {
     Error::schema(message).with_hint("create the view again")
 }
 
-/// Whether an enum has all the labels of an earlier form, in their order.
-pub(super) fn has_grown(earlier: Declared, later: Declared) -> bool {
-    earlier.as_enum().zip(later.as_enum()).is_some_and(|(earlier, later)| {
-        let mut labels = later.labels.iter();
-        earlier.labels.iter().all(|label| labels.any(|kept| kept == label))
-    })
+/// An enum at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EnumVersion {
+    pub declared: Declared,
+    /// See [`Object::renames`]. The labels alone do not show a rename if the old name was added again.
+    renames: u32,
 }
 
-/// Whether an enum has only got new names for labels. A text with an old name then fails by itself.
-fn keeps_places(earlier: Declared, later: Declared) -> bool {
-    earlier.as_enum().zip(later.as_enum()).is_some_and(|(earlier, later)| {
-        let mut pairs = earlier.labels.iter().zip(&later.labels);
-        earlier.labels.len() == later.labels.len()
-            && pairs.all(|(old, new)| old == new || !earlier.labels.contains(new))
-    })
+impl EnumVersion {
+    fn labels(self) -> &'static [String] {
+        self.declared.as_enum().map_or(&[], |of| &of.labels)
+    }
+
+    /// Whether each label has the same meaning in a later version, which may have more.
+    pub fn is_kept_in(self, later: EnumVersion) -> bool {
+        self.labels() == later.labels()
+            || self.renames == later.renames
+                && self.labels().iter().all(|label| later.labels().contains(label))
+    }
+
+    /// Whether labels have only got new names. A text with an old name then fails by itself.
+    fn keeps_places_in(self, later: EnumVersion) -> bool {
+        let (earlier, later) = (self.labels(), later.labels());
+        earlier.len() == later.len()
+            && earlier.iter().zip(later).all(|(old, new)| old == new || !earlier.contains(new))
+    }
 }
 
 impl Catalog {
@@ -70,20 +81,20 @@ impl Catalog {
         let (found, row_fields) = (uses.columns.clone(), uses.row_fields.clone());
         let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new(), found, row_fields };
         for id in self.sources(view) {
-            meanings.enums.extend(self.objects.by_id(id).and_then(Object::declared));
+            meanings.enums.extend(self.enum_version(id));
             for column in self.by_id(id).into_iter().flat_map(|table| table.columns()) {
                 meanings.columns.push((id, column.id, column.name.clone()));
-                meanings
-                    .enums
-                    .extend(column.declared.filter(|declared| declared.as_enum().is_some()));
+                let used = column.declared.and_then(Declared::as_enum);
+                meanings.enums.extend(used.and_then(|used| self.enum_version(used.id)));
             }
         }
         Some(meanings)
     }
 
-    /// The present form of an enum.
-    pub(super) fn enum_now(&self, declared: Declared) -> Option<Declared> {
-        self.objects.by_id(declared.as_enum()?.id)?.declared()
+    /// The version of the enum with this id.
+    pub(super) fn enum_version(&self, id: u32) -> Option<EnumVersion> {
+        let object = self.objects.by_id(id)?;
+        Some(EnumVersion { declared: object.declared()?, renames: object.renames })
     }
 
     /// Refuses a temporary view if the name of a column or of a label may mean another one by now.
@@ -96,8 +107,9 @@ impl Catalog {
             let named = self.by_id(*table).and_then(|table| table.definition().column_named(name));
             named.is_some_and(|column| column.id != *id)
         };
-        let is_renamed = |old: &Declared| {
-            self.enum_now(*old).is_some_and(|now| !has_grown(*old, now) && !keeps_places(*old, now))
+        let is_renamed = |old: &EnumVersion| {
+            let now = old.declared.as_enum().and_then(|of| self.enum_version(of.id));
+            now.is_some_and(|now| !old.is_kept_in(now) && !old.keeps_places_in(now))
         };
         if columns.iter().any(is_replaced) || enums.iter().any(is_renamed) {
             return Err(outdated(view));
@@ -125,5 +137,19 @@ impl Catalog {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::Dialect;
+
+    #[test]
+    fn a_stored_enum_counts_its_renames() {
+        let row = include_str!("../../../../tests/levels/9/schemas.txt").trim_end().as_bytes();
+        let stored = Object::decode(row, Dialect::Postgres).expect("it is whole");
+        assert_eq!(stored.renames, 2);
+        assert_eq!(stored.encode(Dialect::Postgres), row);
     }
 }

@@ -46,6 +46,8 @@ pub struct Object {
     pub ascends: bool,
     /// The options of such a sequence, if a statement has set some.
     pub counting: Option<Counting>,
+    /// How often a label of an enum has been renamed.
+    pub renames: u32,
     /// `COMMENT ON`.
     pub comment: Option<String>,
     /// See [`Unknown`].
@@ -227,6 +229,7 @@ impl Object {
             spellings: Spellings::new(),
             ascends: false,
             counting: None,
+            renames: 0,
             comment: None,
             unknown: Unknown::new(),
         }

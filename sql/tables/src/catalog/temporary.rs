@@ -3,11 +3,12 @@
 //! They have their own schema and their own ids, so nothing stored can have the same name or keys.
 
 use super::counter::Counters;
-use super::meanings::has_grown;
+use super::meanings::EnumVersion;
 use super::{Catalog, Definition, Object, Path, Record, SameName, Table};
 use crate::encoding::Prefix;
 use crate::error::{Error, Result, SqlState};
 use crate::postgres::Declared;
+use crate::value::Enum;
 use parking_lot::Mutex;
 use proto::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,8 +43,9 @@ pub struct TemporaryTables {
     /// The tables that have an `ON COMMIT` clause, by their ids.
     pub(crate) on_commit: BTreeMap<u32, OnCommit>,
     pub(crate) next_id: Option<u32>,
-    /// Each enum of the tables, with all labels that the session has seen.
-    enums: Mutex<BTreeMap<u32, Declared>>,
+    /// For each enum of the columns, the latest version that keeps its labels. An enum that was
+    /// outdated in the draft has no entry.
+    enums: Mutex<BTreeMap<&'static Enum, EnumVersion>>,
     /// The last stored catalog, and the same with these tables.
     last: Mutex<Option<[Arc<Catalog>; 2]>>,
 }
@@ -83,7 +85,14 @@ impl TemporaryTables {
         counters.retain(|id, _| objects.contains_key(id));
         on_commit.retain(|id, _| draft.by_id(*id).is_some());
         let next_id = next_id.filter(|_| !tables.is_empty() || !objects.is_empty());
-        TemporaryTables { tables, objects, counters, on_commit, next_id, ..Default::default() }
+        let columns = tables.iter().flat_map(|table| table.columns());
+        let enums = columns.filter_map(|column| {
+            let used = column.declared?.as_enum()?;
+            let version = draft.enum_version(used.id)?;
+            (version.declared.as_enum()?.labels == used.labels).then_some((used, version))
+        });
+        let (enums, last) = (Mutex::new(enums.collect()), Mutex::default());
+        TemporaryTables { tables, objects, counters, on_commit, next_id, enums, last }
     }
 
     /// Whether there are none.
@@ -125,15 +134,15 @@ impl TemporaryTables {
 
     /// The form that an enum has in a stored catalog, unless a label that rows may have is renamed there.
     fn followed(&self, declared: Declared, stored: &Catalog) -> Declared {
-        let Some(id) = declared.as_enum().map(|labels| labels.id) else { return declared };
         let mut seen = self.enums.lock();
-        let longest = seen.entry(id).or_insert(declared);
-        match stored.enum_now(declared) {
-            Some(now) if has_grown(*longest, now) => *longest = now,
-            Some(earlier) if has_grown(earlier, *longest) => return earlier, // a read of the past
+        let Some(used) = declared.as_enum() else { return declared };
+        let Some(latest) = seen.get_mut(used) else { return declared };
+        match stored.enum_version(used.id) {
+            Some(now) if latest.is_kept_in(now) => *latest = now,
+            Some(past) if past.is_kept_in(*latest) => return past.declared,
             _ => {}
         }
-        *longest
+        latest.declared
     }
 
     /// A stored catalog with these tables.

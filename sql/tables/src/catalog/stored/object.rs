@@ -38,6 +38,8 @@ pub(in crate::catalog) struct Stored {
     #[serde(default, skip_serializing_if = "is_default")]
     counting: Option<crate::catalog::clauses::Counting>,
     #[serde(default, skip_serializing_if = "is_default")]
+    renames: u32,
+    #[serde(default, skip_serializing_if = "is_default")]
     comment: Option<String>,
     #[serde(flatten)]
     unknown: Unknown,
@@ -78,6 +80,7 @@ impl From<Object> for Stored {
             spellings,
             ascends,
             counting,
+            renames,
             comment,
             unknown,
         } = object;
@@ -116,6 +119,7 @@ impl From<Object> for Stored {
             spellings,
             ascends,
             counting,
+            renames,
             comment,
             unknown,
         }
@@ -134,6 +138,7 @@ impl From<Stored> for Object {
             spellings,
             ascends,
             counting,
+            renames,
             comment,
             unknown,
         } = stored;
@@ -169,6 +174,7 @@ impl From<Stored> for Object {
             spellings,
             ascends,
             counting,
+            renames,
             comment,
             unknown,
         }

@@ -56,7 +56,10 @@ impl Draft<'_> {
                 self.put_object(None, name, enum_of(labels)?);
             }
             ObjectEdit::SetLabels(labels) => {
-                let object = Object { kind: enum_of(labels)?, ..self.known_object(name, false)? };
+                let old = self.known_object(name, false)?;
+                let is_renamed = matches!(&old.kind, ObjectKind::Enum(had) if had.iter().any(|label| !labels.contains(label)));
+                let renames = old.renames.wrapping_add(is_renamed.into());
+                let object = Object { kind: enum_of(labels)?, renames, ..old };
                 self.amend_with_columns(object, &Vec::new());
             }
             ObjectEdit::Rename { to, texts } => {
