@@ -11,7 +11,7 @@ pub(crate) const NO_DELIMITER: u8 = 0x1f;
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "File format (detected by default)")]
 pub struct Format {
-    /// Use this separator between cells: one character, `tab`, or `none` for a single column.
+    /// Use this separator between cells: one character, `tab`, or `none` to read whole lines.
     #[arg(long, value_name = "CHAR", value_parser = separator)]
     pub delimiter: Option<u8>,
     /// Use this quote around cells: one character, or `none` to read quotes as ordinary characters.

@@ -133,6 +133,12 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
         if !arguments.with_users {
             eprintln!("meridian: note: no users were restored, and no grants to users");
+            if backup.extras().is_protected && !arguments.target.is_remote() {
+                eprintln!(
+                    "meridian: note: the backup is of a universe with users; a server on this folder \
+                     admits every local client until you create some"
+                );
+            }
         }
         Ok(())
     };

@@ -295,6 +295,56 @@ fn several_cells_do_not_go_into_a_single_column() {
 }
 
 #[test]
+fn a_list_loads_line_by_line() {
+    let universe = Universe::with(1, "CREATE TABLE t (v STRING(MAX)); CREATE TABLE f (v FLOAT64)");
+    let whole = ["--no-header", "--delimiter", "none"];
+    let lists: [(&str, &[&str]); 5] = [
+        ("France\nKorea, Republic of\n", &["--no-header"]),
+        ("Hello, world\nIt rains; we stay\nno\n", &["--no-header"]),
+        ("\nx\n\ny\n", &["--no-header"]),
+        ("sep=;\n\"Heroes\nLow\nMonday 12\"\n", &whole),
+        ("{\"v\":\"a\"}\n{6B29FC40}\n", &whole),
+    ];
+    for (text, options) in lists {
+        script(&universe, "DELETE FROM t WHERE TRUE;").ok();
+        import(&universe, text, options).ok();
+        let same = format!(
+            "SELECT (SELECT STRING_AGG(IFNULL(v, '') ORDER BY v) FROM t) = \
+             (SELECT STRING_AGG(v ORDER BY v) FROM UNNEST({:?}) AS v)",
+            Vec::from_iter(text.lines())
+        );
+        assert_eq!(universe.query(&same), ["true"], "{text}");
+    }
+    universe.file("f.csv", "1,10\n2,25\n");
+    script(&universe, r"\copy f from f.csv --no-header").fails(&["one column"]);
+    script(&universe, r"\copy f from f.csv --no-header --decimal ,").ok();
+    assert_eq!(universe.query("SELECT MAX(v) FROM f"), ["2.25"]);
+    universe.file("users.txt", "x\nCORP\\alice\n");
+    script(&universe, r"\copy t from users.txt").fails(&["line 2 has a backslash"]);
+    script(&universe, r"\copy (SELECT 'a\nb' AS v) to t.tsv").fails(&["would look like rows"]);
+}
+
+#[test]
+fn a_list_of_columns_does_not_overrule_the_header_unseen() {
+    let universe = Universe::with(1, "CREATE TABLE t (name STRING(MAX), city STRING(MAX))");
+    let file = "city,name\nRome,Al\n";
+    import(&universe, file, &["--columns", "name,city"]).fails(&["`city` in another place"]);
+    import(&universe, file, &["--columns", "name,city", "--header"]).ok();
+    assert_eq!(universe.query("SELECT name FROM t"), ["Rome"]);
+}
+
+#[test]
+fn the_number_of_columns_decides_against_commas_that_look_like_text() {
+    let universe = Universe::with(1, "CREATE TABLE t (a STRING(MAX), b STRING(MAX), c FLOAT64)");
+    import(&universe, "A1;Apfel;1,5\nB2;Birne;2,25\n", &["--no-header"]).ok();
+    assert_eq!(universe.query("SELECT SUM(c) FROM t"), ["3.75"]);
+    script(&universe, "DELETE FROM t WHERE TRUE;").ok();
+    let quoted = "shirt,red;green,\"1,5\"\nhat,blue;black,\"2,5\"\n";
+    import(&universe, quoted, &["--no-header", "--decimal", ","]).ok();
+    assert_eq!(universe.query("SELECT MAX(b) = 'red;green' FROM t"), ["true"]);
+}
+
+#[test]
 fn no_cell_of_a_file_without_a_header_goes_into_a_hidden_key() {
     let universe = Universe::with(1, "CREATE TABLE t (a FLOAT64, b FLOAT64)");
     import(&universe, "1,2,7\n3,4,8\n", &["--no-header"]).fails(&["3 cells where 2"]);

@@ -95,6 +95,28 @@ pub fn check_not_empty(row: &[Value], number: u64) -> io::Result<()> {
     )))
 }
 
+/// Checks a row of a file with tabs. Most such files have no quoting, so an import distrusts a quoted
+/// cell whose first and last lines look like whole rows.
+///
+/// # Errors
+/// The row has such a cell.
+pub fn check_lines_are_no_rows(row: &[Value], number: u64) -> io::Result<()> {
+    let texts =
+        row.iter().map(|value| if let Value::String(text) = value { &text[..] } else { "" });
+    if !texts.clone().any(|text| text.contains('\n')) {
+        return Ok(());
+    }
+    let joined = Vec::from_iter(texts).join("\t");
+    let mut is_row = joined.split('\n').map(|line| line.split('\t').count() == row.len());
+    if is_row.next() != Some(true) || is_row.next_back() != Some(true) {
+        return Ok(());
+    }
+    Err(io::Error::other(format!(
+        "row {number}: in this file, the lines of a text would look like rows\nHint: .csv, .parquet \
+         and .json keep it"
+    )))
+}
+
 /// Checks a cell of a file that a spreadsheet may open. `row` is 0 for the header.
 ///
 /// # Errors

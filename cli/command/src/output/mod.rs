@@ -40,7 +40,7 @@ pub use workbook::{EMPTY_TEXT_FORMULA, NULL_ROW_FORMULA};
 use self::parquet::Parquet;
 use crate::exit::Exit;
 use csv::Reader;
-pub use csv::{check_no_formula, check_not_empty};
+pub use csv::{check_lines_are_no_rows, check_no_formula, check_not_empty};
 use escape::escape_message;
 pub use escape::{Inert, escape, escape_json, stdout};
 use inserts::Inserts;
@@ -179,6 +179,9 @@ impl<'w> Printer<'w> {
                 workbook::check_no_formula(&row, self.rows)?;
             } else {
                 check_not_empty(&row, self.rows)?;
+                if self.style.format == RowFormat::Tsv {
+                    check_lines_are_no_rows(&row, self.rows)?;
+                }
                 let mut cells = row.iter().zip(&self.headings);
                 cells.try_for_each(|(value, of)| check_no_formula(value, &of.name, self.rows))?;
             }

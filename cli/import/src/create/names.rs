@@ -6,7 +6,7 @@ use crate::file::document::{Content, Document};
 use crate::file::layout::{self, COMMENT, Guess};
 use crate::file::objects::Objects;
 use crate::file::rows::Remarks;
-use crate::options::{Format, Quote};
+use crate::options::{Format, NO_DELIMITER, Quote};
 use crate::values::guess::is_data;
 use command::input::Lines;
 use sql::Type;
@@ -112,8 +112,8 @@ fn of_header(
     format.header = !format.no_header;
     format.skip_lines = first.line - 1;
     format.delimiter = Some(dialect.delimiter);
-    format.quote =
-        format.quote.or(Some(Quote(dialect.quote)).filter(|quote| quote.0 != Some(b'"')));
+    let is_default = dialect.quote == Some(b'"') && dialect.delimiter != NO_DELIMITER;
+    format.quote = format.quote.or((!is_default).then_some(Quote(dialect.quote)));
     let doubt = title.map(|title| {
         format!(
             "the lines above line {} are skipped as a title; --header --skip-lines {} makes '{}' \

@@ -107,6 +107,12 @@ impl DelimitedRows {
             ));
         }
         let is_replaced = header.cells.texts() != self.layout.names;
+        if is_replaced && let Some(name) = misplaced(header, &self.layout.names) {
+            return Err(format!(
+                "the header has `{name}` in another place than the list of columns\n\
+                 Hint: without the list, the header decides; with --header, the list does"
+            ));
+        }
         let known = self.columns.count_known(header.cells.iter().map(|cell| cell.text));
         if is_replaced && known < self.matched.written.len() && is_row(header) {
             return Err(format!(
@@ -372,6 +378,16 @@ impl DelimitedRows {
     }
 }
 
+/// Returns a name of the header that the given `names` have only in another place.
+fn misplaced<'h>(header: &'h Record, names: &[String]) -> Option<&'h str> {
+    let names = Vec::from_iter(names.iter().map(|name| crate::column_for(name)));
+    header.cells.iter().enumerate().find_map(|(place, cell)| {
+        let name = crate::column_for(cell.text);
+        (name.is_some() && names.contains(&name) && names.get(place) != Some(&name))
+            .then_some(cell.text)
+    })
+}
+
 /// Whether a text such as `1.10` or `2E5` would equal another text as a number.
 fn loses_look_as_number(text: &str) -> bool {
     (text.ends_with('0') && text.contains('.') || text.contains(['e', 'E']))
@@ -395,6 +411,8 @@ fn swallowed(record: &Record) -> String {
 fn count(record: &Record, expected: usize) -> String {
     let hint = if record.raw.starts_with('#') {
         format!("if the line is a comment, --omit-lines {} leaves it out", record.line)
+    } else if expected == 1 {
+        "--delimiter none reads whole lines".into()
     } else {
         "a text with a separator needs quotes; without a header, --columns names the cells".into()
     };

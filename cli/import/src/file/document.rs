@@ -186,16 +186,21 @@ impl Document {
         let encoding = encoding.name();
         let start = lines.peek()?.trim_ascii_start();
         let first_line = start.split(|byte| matches!(byte, b'\n' | b'\r')).next();
-        let is_open = first_line
-            .is_some_and(|line| line.trim_ascii_end() == b"{" || spans_lines(start, line));
-        let is_array = start
-            .strip_prefix(b"[")
-            .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]));
+        // A cell of CSV can begin as JSON does, for example a GUID in braces.
+        let is_csv =
+            !is_named_json && (format.delimiter.is_some() || format.no_header || format.is_named);
+        let is_open = !is_csv
+            && first_line
+                .is_some_and(|line| line.trim_ascii_end() == b"{" || spans_lines(start, line));
+        let is_array = !is_csv
+            && start
+                .strip_prefix(b"[")
+                .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]));
         // JSON lines have no header, so the export of an empty table is an empty file.
-        let is_lines = start.starts_with(b"{") || start.is_empty() && is_named_json;
+        let is_lines = !is_csv && start.starts_with(b"{") || start.is_empty() && is_named_json;
         let has_layout =
             format.delimiter.is_some() || format.no_header || !format.columns.is_empty();
-        let is_other = !is_lines && !has_layout && is_other_json(start, is_named_json);
+        let is_other = !is_csv && !is_lines && !has_layout && is_other_json(start, is_named_json);
         let (content, description) = if is_array || is_open || is_other {
             let name = if is_array { "a JSON array" } else { "JSON objects" };
             (Content::Objects(Box::new(JsonValues::new(lines))), format!("{name}, {encoding}"))

@@ -65,12 +65,14 @@ struct Head {
 }
 
 impl Head {
-    fn read(source: &mut Lines, format: &Format) -> Result<Head, String> {
+    /// `has_one_column` is true if the rows are known to have a single cell, which may be empty.
+    fn read(source: &mut Lines, format: &Format, has_one_column: bool) -> Result<Head, String> {
+        let has_whole_lines = format.delimiter == Some(NO_DELIMITER);
         let mut lines = Vec::new();
         let mut marked = None;
         let mut with_hash = 0;
         // The user has said what the first line is.
-        let is_exact = format.is_named && (format.header || format.no_header);
+        let is_exact = has_whole_lines || format.is_named && (format.header || format.no_header);
         while lines.len() < with_hash + HEAD_LINES
             && let Some(line) = source.read_line().map_err(unreadable)?
         {
@@ -79,7 +81,8 @@ impl Head {
                 lines.is_empty() && !is_exact && !(format.no_header && line.text.starts_with('"'));
             let separator = separator_line(line.content()).filter(|_| may_mark);
             marked = marked.or(separator);
-            let is_row = format.is_named && (format.no_header || !line.content().is_empty());
+            let is_row = has_one_column && format.no_header
+                || format.is_named && (format.no_header || !line.content().is_empty());
             let is_gap = line.content().trim().is_empty() && !is_row;
             if separator.is_none() && !(lines.is_empty() && is_gap) {
                 let is_leading = with_hash == lines.len() && with_hash < COMMENTS_MAX;
@@ -93,7 +96,8 @@ impl Head {
         }
         let delimiters = format.delimiter.or(marked).map_or(DELIMITERS.to_vec(), |one| vec![one]);
         let mut dialects = Vec::new();
-        for Quote(quote) in format.quote.map_or(QUOTES.to_vec(), |given| vec![given]) {
+        let quote = format.quote.or(has_whole_lines.then_some(Quote(None)));
+        for Quote(quote) in quote.map_or(QUOTES.to_vec(), |given| vec![given]) {
             dialects.extend(delimiters.iter().map(|delimiter| Dialect {
                 delimiter: *delimiter,
                 quote,
@@ -254,18 +258,19 @@ impl Head {
             let names = lists.iter().find(|names| names.len() == row.spans.len());
             has_types(names.unwrap_or(&lists[0]), row)
         };
+        let is_nested = |target: &Target| {
+            matches!(target.data_type, Type::Json | Type::Array(_))
+                && lists[0].contains(&target.name)
+        };
         let separator = if lists.iter().any(|names| names.len() > 1) {
-            self.separator(format, fits)?
-        } else {
-            // Any other type refuses a line with several cells by itself.
-            let is_text = |target: &Target| {
-                matches!(target.data_type, Type::String(_)) && lists[0].contains(&target.name)
-            };
-            let readings = self.readings();
-            if readings.len() > 1 && columns.targets.iter().any(is_text) {
-                separator::check_undivided(&self.lines, &readings)?;
-            }
+            self.separator(format, &Vec::from_iter(lists.iter().map(Vec::len)), fits)?
+        } else if self.readings().len() == 1 {
             None
+        } else if columns.targets.iter().any(is_nested) {
+            Some(NO_DELIMITER) // a line with several cells is no valid value
+        } else {
+            let has_decimal_comma = has_decimal_comma(format);
+            Some(separator::of_one_column(&self.lines, &self.readings(), has_decimal_comma)?)
         };
         let usual = self.dialects[0];
         let usual = Dialect { delimiter: separator.unwrap_or(usual.delimiter), ..usual };
@@ -290,10 +295,10 @@ impl Head {
     fn separator(
         &self,
         format: &Format,
+        widths: &[usize],
         fits: impl Fn(&Cells) -> bool,
     ) -> Result<Option<u8>, String> {
-        let has_decimal_comma = format.value_format.decimal.as_deref() == Some(",");
-        separator::choose(&self.lines, self.readings(), has_decimal_comma, fits)
+        separator::choose(&self.lines, self.readings(), has_decimal_comma(format), widths, fits)
     }
 
     /// The rows with each separator that the file can have.
@@ -361,6 +366,10 @@ impl Head {
     }
 }
 
+fn has_decimal_comma(format: &Format) -> bool {
+    format.value_format.decimal.as_deref() == Some(",")
+}
+
 /// Whether a line begins as an order number or a colour does: `#1001`.
 pub fn has_hash_in_cell(line: &str) -> bool {
     line.strip_prefix('#').is_some_and(|rest| rest.starts_with(char::is_alphanumeric))
@@ -388,7 +397,11 @@ fn first_record(lines: &[Line], dialect: Dialect) -> Result<Record, String> {
 /// # Errors
 /// The file cannot be read, or a required header is missing.
 pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Result<Layout, String> {
-    let head = Head::read(lines, format)?;
+    let has_one_column = match format.columns.len() {
+        0 => columns.orders().iter().all(|names| names.len() == 1),
+        count => count == 1,
+    };
+    let head = Head::read(lines, format, has_one_column)?;
     let format = &head.with_places(format, columns)?;
     let given = Some(format.columns.clone()).filter(|names| !names.is_empty());
     let found = if format.no_header { None } else { head.find_header(format, columns) };
@@ -426,13 +439,14 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
 /// # Errors
 /// The file cannot be read.
 pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess, String> {
-    let head = Head::read(lines, format)?;
+    let head = Head::read(lines, format, false)?;
     if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
         return Err(reason);
     }
     let mut dialect = head.regular_dialect();
     if format.no_header {
-        dialect.delimiter = head.separator(format, |_| true)?.unwrap_or(dialect.delimiter);
+        let widths = Vec::from_iter(Some(format.columns.len()).filter(|count| *count > 0));
+        dialect.delimiter = head.separator(format, &widths, |_| true)?.unwrap_or(dialect.delimiter);
     }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes

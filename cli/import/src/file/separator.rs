@@ -5,6 +5,7 @@
 //! many or too few cells. Only the evidence in [`choose`] removes a candidate.
 
 use super::cells::{Cell, Cells, Kind};
+use crate::options::NO_DELIMITER;
 use command::input::Line;
 
 /// The first rows of a file, as one separator divides them.
@@ -63,8 +64,8 @@ fn has_commas_as_text(lines: &[Line]) -> bool {
     lines.iter().any(|line| line.text.contains(',')) && lines.iter().all(has_no_other)
 }
 
-/// Returns the separator, or `None` if none is a candidate. `fits` tells whether the cells of a
-/// row have the types of the columns.
+/// Returns the separator, or `None` if none is a candidate. `widths` are the expected numbers of
+/// cells, if any are known. `fits` tells whether the cells of a row have the types of the columns.
 ///
 /// # Errors
 /// Two separators remain, or only commas that may be decimal commas.
@@ -72,6 +73,7 @@ pub fn choose(
     lines: &[Line],
     mut readings: Vec<Reading>,
     has_decimal_comma: bool,
+    widths: &[usize],
     fits: impl Fn(&Cells) -> bool,
 ) -> Result<Option<u8>, String> {
     let is_given = readings.len() == 1;
@@ -87,14 +89,21 @@ pub fn choose(
     let separators = readings.iter().map(|reading| reading.separator);
     let quoted =
         Vec::from_iter(separators.filter(|sign| readings.iter().any(|of| of.quotes(*sign))));
-    let objections: [&dyn Fn(&Reading) -> bool; 5] = [
+    let objections: [&dyn Fn(&Reading) -> bool; 6] = [
         &|reading| quoted.contains(&reading.separator),
         // Files with tabs or pipes often have no quoting, so their stray quotes prove nothing.
-        &|reading| has_clean_quotes && is_comma(reading) && reading.has_stray_quotes(),
-        &|reading| has_decimal_comma && is_comma(reading),
+        &|reading| {
+            has_clean_quotes && b",;".contains(&reading.separator) && reading.has_stray_quotes()
+        },
+        &|reading| has_decimal_comma && are_commas_text && is_comma(reading),
         &|reading| !is_favoured(reading) && !reading.rows.iter().any(&fits),
         &|reading| {
             are_commas_text && is_comma(reading) && reading.widths().min() != reading.widths().max()
+        },
+        &|reading| {
+            let is_unexpected =
+                !widths.is_empty() && !reading.widths().any(|of| widths.contains(&of));
+            are_commas_text && is_comma(reading) && is_unexpected
         },
     ];
     for objection in objections {
@@ -117,20 +126,33 @@ pub fn choose(
     ))
 }
 
-/// Refuses rows for a single column if they look like several. A comma before a space, as in
-/// `Smith, John`, is text.
+/// Returns the separator for rows that should have a single cell. Decimal commas are text, and so
+/// are commas before a space, as in `Smith, John`. Any other comma makes its row fail.
 ///
 /// # Errors
-/// A separator is a candidate.
-pub fn check_undivided(lines: &[Line], readings: &[Reading]) -> Result<(), String> {
+/// A separator is a candidate, so the file seems to have several columns.
+pub fn of_one_column(
+    lines: &[Line],
+    readings: &[Reading],
+    has_decimal_comma: bool,
+) -> Result<u8, String> {
+    let has_commas = lines.iter().any(|line| line.text.contains(','));
     let is_phrase = |line: &Line| line.text.split(',').skip(1).all(|rest| rest.starts_with(' '));
-    let is_text = |reading: &Reading| reading.separator == b',' && lines.iter().all(is_phrase);
-    let Some(reading) = readings.iter().find(|of| of.is_candidate() && !is_text(of)) else {
-        return Ok(());
+    let are_commas_text = if has_decimal_comma {
+        !has_commas || has_commas_as_text(lines)
+    } else {
+        has_commas && lines.iter().all(is_phrase)
     };
-    Err(format!(
-        "has rows that {} divides, but one column is expected\n\
-         Hint: --delimiter none reads whole lines, and --columns 'NAME,' the first of two cells",
-        reading.option()
-    ))
+    let divides = |reading: &&Reading| {
+        reading.is_candidate() && !(are_commas_text && reading.separator == b',')
+    };
+    match readings.iter().find(divides) {
+        Some(reading) => Err(format!(
+            "has rows that {} divides, but one column is expected\n\
+             Hint: --delimiter none reads whole lines, and --columns 'NAME,' the first of two cells",
+            reading.option()
+        )),
+        None if are_commas_text => Ok(NO_DELIMITER),
+        None => Ok(b','),
+    }
 }

@@ -1,7 +1,7 @@
 //! Writes and reads the rows of a file in a format of PostgreSQL's `COPY`.
 
 use crate::ShellError;
-use command::output::{check_no_formula, check_not_empty};
+use command::output::{check_lines_are_no_rows, check_no_formula, check_not_empty};
 use sql::CopyFile;
 use sql::{Code, Error, Field, ResultSet, Session, Value};
 use std::fs::File;
@@ -57,6 +57,9 @@ pub async fn write_rows(
             if *is_implied && file.has_empty_nulls() {
                 check_not_empty(&row, count)?;
             }
+            if *is_implied && file.has_quotes_and_tabs() {
+                check_lines_are_no_rows(&row, count)?;
+            }
             file.write_row(&mut bytes, &columns, texts.map_err(failed)?, is_guarded);
         }
         out.write_all(&std::mem::take(&mut bytes))?;
@@ -94,7 +97,7 @@ pub async fn load(
 /// says whether it takes any text.
 ///
 /// # Errors
-/// The first line can be such a row, or a header.
+/// The first line can be such a row, or a header; or the file has a backslash that is no escape.
 pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellError> {
     // The bytes of a pipe can be read only once.
     let Some(Ok(file)) = Path::new(path).is_file().then(|| File::open(path)) else {
@@ -126,5 +129,31 @@ pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellErro
              Hint: add (FORMAT text), or --header, or name the file .csv, .tsv or .json"
         )));
     }
+    if may_be_row && let Some(number) = line_with_stray_backslash(path)? {
+        return Err(ShellError::command(format!(
+            "{path}: line {number} has a backslash that the format text would drop\n\
+             Hint: --no-header keeps backslashes, and (FORMAT text) reads them as escapes"
+        )));
+    }
     Ok(may_be_row)
+}
+
+/// The number of the first line with a backslash that begins no escape of the format `text`.
+fn line_with_stray_backslash(path: &str) -> io::Result<Option<u64>> {
+    let (mut file, mut number, mut is_escaped) = (BufReader::new(File::open(path)?), 1, false);
+    loop {
+        let piece = file.fill_buf()?;
+        if piece.is_empty() {
+            return Ok(None);
+        }
+        for byte in piece {
+            if is_escaped && !b"\\Nbfnrtvx01234567.\t\r\n".contains(byte) {
+                return Ok(Some(number));
+            }
+            is_escaped = !is_escaped && *byte == b'\\';
+            number += u64::from(*byte == b'\n');
+        }
+        let length = piece.len();
+        file.consume(length);
+    }
 }

@@ -50,6 +50,11 @@ impl CopyFile {
         self.0.format == CopyFormat::Text
     }
 
+    /// Whether the format is CSV with tabs.
+    pub fn has_quotes_and_tabs(&self) -> bool {
+        !self.is_text() && self.0.delimiter == b'\t'
+    }
+
     /// Whether NULL is written as an empty cell.
     pub fn has_empty_nulls(&self) -> bool {
         self.0.null.is_empty()
