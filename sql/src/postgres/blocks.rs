@@ -222,10 +222,11 @@ impl Connection {
                         "there is already a transaction in progress",
                     );
                 }
-                self.begin()?;
+                self.begin_implicit()?;
                 self.set_modes(*modes)?;
+                self.session.make_explicit();
             }
-            SessionCommand::SetTransaction(_) if status == Status::Idle && is_last => {
+            SessionCommand::SetTransaction(_) if is_last && !self.session.in_transaction() => {
                 warn(
                     SqlState::NoActiveSqlTransaction,
                     "SET TRANSACTION can only be used in transaction blocks",

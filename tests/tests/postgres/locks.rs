@@ -30,6 +30,19 @@ fn answer(waiter: &mut Wire) -> String {
 }
 
 #[test]
+fn a_level_that_comes_too_late_fails_its_batch() {
+    let emulator = Emulator::start();
+    let [mut wire, ..] = connect(&emulator);
+    for late in ["SET TRANSACTION", "BEGIN"] {
+        wire.send(&[query(&format!(
+            "INSERT INTO t VALUES (3, 0); {late} ISOLATION LEVEL SERIALIZABLE"
+        ))]);
+        assert_eq!(answer(&mut wire), "INSERT 0 1; ERROR 25001; ready I");
+        assert_eq!(wire.rows("SELECT count(*) FROM t"), ["2"]);
+    }
+}
+
+#[test]
 fn a_waiting_batch_has_no_lock_of_a_later_statement() {
     let emulator = Emulator::start();
     let [mut holder, mut batch, mut watcher] = connect(&emulator);
