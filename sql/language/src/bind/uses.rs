@@ -40,7 +40,8 @@ pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound,
     let Recorder { uses, places, .. } = *binder.recorder.take().unwrap_or_default();
     let bound = binder.finish(relation);
     let results = bound.columns.iter().map(|column| column.field.clone()).collect();
-    Ok((bound, Uses { results, ..uses }, places))
+    let behaviours = environment.catalog.behaviours(&uses.columns);
+    Ok((bound, Uses { behaviours, results, ..uses }, places))
 }
 
 impl Binder<'_> {

@@ -3,6 +3,7 @@
 //! Other sessions do not see such a table or view. So they cannot rewrite its rows or its text when
 //! they rename a column, or a label of an enum.
 
+use super::uses::Behaviour;
 use super::{Catalog, Object, Table, Uses};
 use crate::error::{Error, Result};
 use crate::postgres::Declared;
@@ -15,32 +16,37 @@ pub struct Meanings {
     enums: Vec<EnumVersion>,
     /// The columns that the binder has found, as in [`Uses::columns`].
     found: Vec<Option<(u32, u32)>>,
+    behaviours: Vec<Behaviour>,
     /// See [`Uses::row_fields`].
     row_fields: Vec<String>,
 }
 
 impl Object {
-    /// Refuses a temporary view if a name in it now finds another column, for example that of an
-    /// outer query.
+    /// Refuses a temporary view if a name in it now finds another table, type or column, or if such a
+    /// column has another type.
     ///
     /// # Errors
     /// `Schema`.
     pub fn check_found(&self, uses: &Uses) -> Result<()> {
         let is_kept = self.meanings.as_ref().is_none_or(|meanings| {
-            meanings.found == uses.columns && meanings.row_fields == uses.row_fields
+            self.resolved.as_ref() == Some(&uses.ids)
+                && meanings.found == uses.columns
+                && meanings.behaviours == uses.behaviours
+                && meanings.row_fields == uses.row_fields
         });
         if is_kept { Ok(()) } else { Err(outdated(self)) }
     }
 
     /// The same temporary view, after its own session has replaced a view that it reads.
     pub(crate) fn with_found(&self, uses: &Uses) -> Option<Object> {
-        let meanings = Meanings { found: uses.columns.clone(), ..self.meanings.clone()? };
+        let (found, behaviours) = (uses.columns.clone(), uses.behaviours.clone());
+        let meanings = Meanings { found, behaviours, ..self.meanings.clone()? };
         Some(Object { meanings: Some(meanings), ..self.clone() })
     }
 }
 
 fn outdated(view: &Object) -> Error {
-    let message = format!("a column or a label has changed since view `{}` was created", view.name);
+    let message = format!("view `{}` uses a table, a column or a type that has changed", view.name);
     Error::schema(message).with_hint("create the view again")
 }
 
@@ -78,8 +84,13 @@ impl Catalog {
         if !self.is_temporary_name(&view.name) {
             return None;
         }
-        let (found, row_fields) = (uses.columns.clone(), uses.row_fields.clone());
-        let mut meanings = Meanings { columns: Vec::new(), enums: Vec::new(), found, row_fields };
+        let mut meanings = Meanings {
+            columns: Vec::new(),
+            enums: Vec::new(),
+            found: uses.columns.clone(),
+            behaviours: uses.behaviours.clone(),
+            row_fields: uses.row_fields.clone(),
+        };
         for id in self.sources(view) {
             meanings.enums.extend(self.enum_version(id));
             for column in self.by_id(id).into_iter().flat_map(|table| table.columns()) {

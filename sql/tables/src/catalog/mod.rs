@@ -100,7 +100,7 @@ pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub(crate) use temporary::mixed_reference;
 pub use temporary::{OnCommit, TEMPORARY, TEMPORARY_IDS, TemporaryTables};
-pub use uses::Uses;
+pub use uses::{Behaviour, Uses};
 pub use vectors::METRICS;
 pub use vectors::Method;
 pub use vectors::Vectors;

@@ -2,9 +2,10 @@
 //! resolved. An older program ignores them, and drops them with a replaced text. So they need no
 //! level.
 
-use super::{Catalog, Object, ObjectKind};
-use crate::value::Field;
+use super::{Catalog, Column, Dialect, Object, ObjectKind};
+use crate::value::{BaseType, Element, Field, Type};
 use std::collections::BTreeSet;
+use std::mem::{Discriminant, discriminant};
 
 /// What the binder has found for the names in the text of one view or function.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +14,8 @@ pub struct Uses {
     pub ids: BTreeSet<u32>,
     /// For each name of a value, the ids of its table and column, unless the value is computed.
     pub columns: Vec<Option<(u32, u32)>>,
+    /// How the values of those columns behave. Only PostgreSQL's dialect keeps that (G38).
+    pub behaviours: Vec<Behaviour>,
     /// For each name of a value, its line and column, and the depth of the scope that has it.
     pub scopes: BTreeSet<(u64, u64, usize)>,
     /// The fields of each whole row of a subquery or a join. Unlike those of a table's row, they do
@@ -22,6 +25,33 @@ pub struct Uses {
     pub indexes: BTreeSet<u32>,
     /// The columns of the view, the result of the function, or the properties of the graph.
     pub results: Vec<Field>,
+}
+
+/// The part of a column's type that decides how its values compare and compute. Widths do not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Behaviour {
+    stored: Discriminant<Type>,
+    element: Option<Discriminant<Element>>,
+    /// The declared type, unless it is a kind of integer or of plain text.
+    base: Option<BaseType>,
+    enum_id: Option<u32>,
+}
+
+impl Behaviour {
+    fn of(column: &Column) -> Behaviour {
+        use BaseType::{Int2, Int4, Int8, Text, Varchar};
+        let base = column.declared.map(|declared| declared.base);
+        Behaviour {
+            stored: discriminant(&column.data_type),
+            element: if let Type::Array(of) = &column.data_type {
+                Some(discriminant(of))
+            } else {
+                None
+            },
+            base: base.filter(|base| !matches!(base, Int2 | Int4 | Int8 | Text | Varchar)),
+            enum_id: column.declared.and_then(|declared| Some(declared.as_enum()?.id)),
+        }
+    }
 }
 
 impl Object {
@@ -46,6 +76,13 @@ impl Object {
 }
 
 impl Catalog {
+    /// The value of [`Uses::behaviours`] for [`Uses::columns`].
+    pub fn behaviours(&self, columns: &[Option<(u32, u32)>]) -> Vec<Behaviour> {
+        let named = columns.iter().flatten().filter(|_| self.dialect == Dialect::Postgres);
+        let found = named.filter_map(|(table, id)| self.by_id(*table)?.definition().column(*id));
+        found.map(Behaviour::of).collect()
+    }
+
     /// Returns the ids that the binder has resolved in a view or function. Without these, returns
     /// those of the tables and views in its `FROM` clauses.
     pub(crate) fn sources(&self, user: &Object) -> BTreeSet<u32> {
@@ -67,7 +104,6 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::Dialect;
 
     #[test]
     fn a_stored_view_has_its_resolved_ids() {

@@ -126,7 +126,11 @@ impl<'c> Draft<'c> {
     }
 
     pub(super) fn apply_change(&mut self, statement: &Change, binder: &dyn Formulas) -> Result<()> {
-        if self.catalog.tables().all(|table| table.check_writable().is_ok()) {
+        let catalog = &*self.catalog;
+        if catalog
+            .tables()
+            .all(|table| table.check_writable().and(catalog.check_enums(table)).is_ok())
+        {
             return self.apply_unchecked(statement, binder);
         }
         // A rejected statement must leave no changes, because the batch continues after it.
@@ -134,8 +138,17 @@ impl<'c> Draft<'c> {
         let mut tried = self.clone();
         tried.apply_unchecked(statement, binder)?;
         tried.check_writable()?;
+        tried.check_none_outdated()?;
         *self = tried;
         Ok(())
+    }
+
+    /// Lets an outdated temporary table only be dropped. Any other change could make it look valid,
+    /// with rows that have the old labels (G51).
+    fn check_none_outdated(&self) -> Result<()> {
+        let kept = self.changed.iter().filter(|(_, table)| table.is_some());
+        kept.filter_map(|(id, _)| self.catalog.by_id(*id))
+            .try_for_each(|table| self.catalog.check_enums(table))
     }
 
     /// Rejects a change to a table that only a newer program may write (E7). The new record would

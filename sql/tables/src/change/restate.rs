@@ -33,7 +33,7 @@ impl Draft<'_> {
                 is.filter(|is| means_the_same(&was, is, is_replacement))
             };
             if let Some(is) = kept(&new, &user) {
-                if let Some(view) = user.with_found(&is).filter(|_| is.columns != was.columns) {
+                if let Some(view) = user.with_found(&is).filter(|view| *view != user) {
                     self.objects.insert(view.id, Some(view));
                 }
                 continue;
@@ -79,7 +79,7 @@ fn means_the_same(was: &Uses, is: &Uses, is_replacement: bool) -> bool {
     let mut results = was.results.iter().zip(&is.results);
     was.ids == is.ids
         && was.row_fields == is.row_fields
-        && (is_replacement || was.columns == is.columns)
+        && (is_replacement || was.columns == is.columns && was.behaviours == is.behaviours)
         && (was.columns.len(), was.results.len()) == (is.columns.len(), is.results.len())
         && results.all(|(old, new)| old.name == new.name && old.data_type.same_kind(&new.data_type))
 }
