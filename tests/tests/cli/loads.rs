@@ -298,7 +298,8 @@ fn several_cells_do_not_go_into_a_single_column() {
 fn a_list_loads_line_by_line() {
     let universe = Universe::with(1, "CREATE TABLE t (v STRING(MAX)); CREATE TABLE f (v FLOAT64)");
     let whole = ["--no-header", "--delimiter", "none"];
-    let lists: [(&str, &[&str]); 5] = [
+    let lists: [(&str, &[&str]); 6] = [
+        ("\n\na\n", &["--columns", "v"]),
         ("France\nKorea, Republic of\n", &["--no-header"]),
         ("Hello, world\nIt rains; we stay\nno\n", &["--no-header"]),
         ("\nx\n\ny\n", &["--no-header"]),
@@ -319,8 +320,13 @@ fn a_list_loads_line_by_line() {
     script(&universe, r"\copy f from f.csv --no-header").fails(&["one column"]);
     script(&universe, r"\copy f from f.csv --no-header --decimal ,").ok();
     assert_eq!(universe.query("SELECT MAX(v) FROM f"), ["2.25"]);
-    universe.file("users.txt", "x\nCORP\\alice\n");
-    script(&universe, r"\copy t from users.txt").fails(&["line 2 has a backslash"]);
+    universe.file("f.csv", "v\n3,5\n4\n");
+    script(&universe, r"\copy f from f.csv --decimal ,").ok();
+    assert_eq!(universe.query("SELECT COUNT(*) FROM f WHERE v = 3.5"), ["1"]);
+    for path in [r"CORP\alice", r"C:\News", r"C:\xampp", r"C:\backup\100"] {
+        universe.file("paths.txt", &format!("a\\\\b\\n\n{path}\n"));
+        script(&universe, r"\copy t from paths.txt").fails(&["line 2 has a backslash"]);
+    }
     script(&universe, r"\copy (SELECT 'a\nb' AS v) to t.tsv").fails(&["would look like rows"]);
 }
 
@@ -328,7 +334,10 @@ fn a_list_loads_line_by_line() {
 fn a_list_of_columns_does_not_overrule_the_header_unseen() {
     let universe = Universe::with(1, "CREATE TABLE t (name STRING(MAX), city STRING(MAX))");
     let file = "city,name\nRome,Al\n";
-    import(&universe, file, &["--columns", "name,city"]).fails(&["`city` in another place"]);
+    import(&universe, file, &["--columns", "name,city"]).fails(&["`city` where the list"]);
+    import(&universe, "city\nRome\n", &["--columns", "name"]).fails(&["`city` where the list"]);
+    script(&universe, r"\copy u from t.csv --create --columns city").fails(&["header or a row"]);
+    script(&universe, r"\copy u from t.csv --create --delimiter none").fails(&["header or a row"]);
     import(&universe, file, &["--columns", "name,city", "--header"]).ok();
     assert_eq!(universe.query("SELECT name FROM t"), ["Rome"]);
 }

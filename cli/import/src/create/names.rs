@@ -1,7 +1,8 @@
 //! Makes the column names of a new table from the names in a file.
 
+use crate::column_for;
 use crate::columns::{identifier, native_identifier};
-use crate::file::cells::shortened;
+use crate::file::cells::{Cell, shortened};
 use crate::file::document::{Content, Document};
 use crate::file::layout::{self, COMMENT, Guess};
 use crate::file::objects::Objects;
@@ -60,14 +61,19 @@ fn of_header(
     width: usize,
     keeps_script: bool,
 ) -> Result<Named, String> {
+    let is_header_unknown = !format.header && !format.no_header;
     format.no_header |= !format.columns.is_empty() && !format.header;
     let Guess { dialect, first, has_years, title, comments } =
         layout::guess(&mut lines, &format, width > 0)?;
-    if !format.header
-        && !format.no_header
-        && !has_years
-        && let Some(cell) = first.cells.iter().find(|cell| is_data(*cell))
-    {
+    let listed = Vec::from_iter(format.columns.iter().filter_map(|name| column_for(name)));
+    let is_doubtful = |cell: &Cell<'_>| {
+        if format.columns.is_empty() {
+            format.delimiter == Some(NO_DELIMITER) || !has_years && is_data(*cell)
+        } else {
+            column_for(cell.text).is_some_and(|name| listed.contains(&name))
+        }
+    };
+    if is_header_unknown && let Some(cell) = first.cells.iter().find(is_doubtful) {
         return Err(format!(
             "line {} can be a header or a row, because it has '{}'\n\
              Hint: use --header (with --skip-lines {}) or --no-header",

@@ -5,6 +5,7 @@ use super::layout::{COMMENT, Layout, has_hash_in_cell, has_separator, recognise}
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use super::workbook::NULL_ROW;
+use crate::column_for;
 use crate::columns::{Columns, Matched};
 use crate::values::guess::{is_data, is_number_or_truth, may_be};
 use command::input::Lines;
@@ -107,9 +108,9 @@ impl DelimitedRows {
             ));
         }
         let is_replaced = header.cells.texts() != self.layout.names;
-        if is_replaced && let Some(name) = misplaced(header, &self.layout.names) {
+        if is_replaced && let Some(name) = self.misplaced(header) {
             return Err(format!(
-                "the header has `{name}` in another place than the list of columns\n\
+                "the header has `{name}` where the list of columns has another name\n\
                  Hint: without the list, the header decides; with --header, the list does"
             ));
         }
@@ -122,6 +123,17 @@ impl DelimitedRows {
             ));
         }
         Ok(())
+    }
+
+    /// Returns a name in the header whose cells the list of columns gives to another column.
+    fn misplaced<'h>(&self, header: &'h Record) -> Option<&'h str> {
+        let mut pairs = header.cells.iter().map(|cell| cell.text).zip(&self.layout.names);
+        let differs = |(written, listed): &(&str, &String)| {
+            !listed.is_empty()
+                && self.columns.count_known(std::iter::once(*written)) == 1
+                && column_for(written) != column_for(listed)
+        };
+        pairs.find(differs).map(|(written, _)| written)
     }
 
     /// Whether all cells of a line fit their columns.
@@ -376,16 +388,6 @@ impl DelimitedRows {
         let BadLine { line, reason, .. } = bad;
         ReadError::Row(RejectedRow { line: line.number, raw: line.text, column, reason })
     }
-}
-
-/// Returns a name of the header that the given `names` have only in another place.
-fn misplaced<'h>(header: &'h Record, names: &[String]) -> Option<&'h str> {
-    let names = Vec::from_iter(names.iter().map(|name| crate::column_for(name)));
-    header.cells.iter().enumerate().find_map(|(place, cell)| {
-        let name = crate::column_for(cell.text);
-        (name.is_some() && names.contains(&name) && names.get(place) != Some(&name))
-            .then_some(cell.text)
-    })
 }
 
 /// Whether a text such as `1.10` or `2E5` would equal another text as a number.

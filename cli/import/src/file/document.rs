@@ -5,7 +5,7 @@ use super::objects::Objects;
 use super::parquet::ParquetRows;
 use super::source::{Progress, Source};
 use super::workbook::{Sheet, Workbook};
-use crate::options::Format;
+use crate::options::{Format, NO_DELIMITER};
 use command::input::{Lines, decode};
 use serde::de::IgnoredAny;
 use std::io;
@@ -187,8 +187,9 @@ impl Document {
         let start = lines.peek()?.trim_ascii_start();
         let first_line = start.split(|byte| matches!(byte, b'\n' | b'\r')).next();
         // A cell of CSV can begin as JSON does, for example a GUID in braces.
-        let is_csv =
-            !is_named_json && (format.delimiter.is_some() || format.no_header || format.is_named);
+        let is_csv = format.delimiter == Some(NO_DELIMITER)
+            || !is_named_json
+                && (format.delimiter.is_some() || format.no_header || format.is_named);
         let is_open = !is_csv
             && first_line
                 .is_some_and(|line| line.trim_ascii_end() == b"{" || spans_lines(start, line));
@@ -313,8 +314,8 @@ fn line_end(lines: &mut Lines) -> io::Result<&'static str> {
 }
 
 fn is_named_json(path: &Path) -> bool {
-    let extension = path.extension().unwrap_or_default();
-    ["json", "jsonl", "ndjson"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+    let name = path.to_string_lossy().to_lowercase();
+    [".json", ".jsonl", ".ndjson"].iter().any(|known| name.trim_end_matches(".gz").ends_with(known))
 }
 
 pub fn unreadable(error: io::Error) -> String {

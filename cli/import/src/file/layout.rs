@@ -81,7 +81,8 @@ impl Head {
                 lines.is_empty() && !is_exact && !(format.no_header && line.text.starts_with('"'));
             let separator = separator_line(line.content()).filter(|_| may_mark);
             marked = marked.or(separator);
-            let is_row = has_one_column && format.no_header
+            let lacks_header = format.no_header || !format.columns.is_empty() && !format.header;
+            let is_row = has_one_column && lacks_header
                 || format.is_named && (format.no_header || !line.content().is_empty());
             let is_gap = line.content().trim().is_empty() && !is_row;
             if separator.is_none() && !(lines.is_empty() && is_gap) {
@@ -411,6 +412,12 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             let dialect =
                 Dialect { skips_blanks: dialect.skips_blanks && !format.is_named, ..dialect };
             let names = given.unwrap_or_else(|| header.cells.texts());
+            let is_list = names.len() == 1 && header.cells.spans.len() == 1;
+            let has_text_commas = is_list
+                && format.delimiter.is_none()
+                && separator::are_commas_text(&head.lines[index + 1..], has_decimal_comma(format));
+            let delimiter = if has_text_commas { NO_DELIMITER } else { dialect.delimiter };
+            let dialect = Dialect { delimiter, ..dialect };
             let above = (0..index).map(|above| head.record(above, dialect)).collect();
             let comments = head.comments(dialect, true)?;
             let skipped = index + header.breaks() as usize + 1;
@@ -427,7 +434,8 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
         }
         None => {
             let lines = &head.lines;
-            return Err(late_json(lines).unwrap_or_else(|| no_header(&lines[0], columns)));
+            let json = late_json(lines).filter(|_| format.delimiter.is_none());
+            return Err(json.unwrap_or_else(|| no_header(&lines[0], columns)));
         }
     };
     lines.put_back(head.lines.into_iter().skip(skipped));
@@ -440,7 +448,9 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
 /// The file cannot be read.
 pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess, String> {
     let head = Head::read(lines, format, false)?;
-    if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
+    if let Some(reason) =
+        late_json(&head.lines).filter(|_| format.delimiter.is_none() && !format.no_header)
+    {
         return Err(reason);
     }
     let mut dialect = head.regular_dialect();
@@ -493,10 +503,15 @@ fn late_json(head: &[Line]) -> Option<String> {
 fn no_header(first: &Line, columns: &Columns) -> String {
     let names: Vec<&str> = columns.targets.iter().map(|target| &target.name[..]).collect();
     let shown = shortened(first.content());
+    let text = if first.text.contains(['\t', '\\']) {
+        "; \\copy … (FORMAT text) reads the escapes that PostgreSQL writes"
+    } else {
+        ""
+    };
     format!(
         "no line names columns of table {}, which has {}; line {} is: {shown}\nHint: use \
          --no-header for a file without names, --columns to name its cells, or --map 'NAME=COLUMN' \
-         for one of them",
+         for one of them{text}",
         columns.table,
         names.join(", "),
         first.number

@@ -126,8 +126,20 @@ pub fn choose(
     ))
 }
 
-/// Returns the separator for rows that should have a single cell. Decimal commas are text, and so
-/// are commas before a space, as in `Smith, John`. Any other comma makes its row fail.
+/// Whether the commas in the lines of a single column belong to its values. Decimal commas do, and
+/// so do commas before a space, as in `Smith, John`.
+pub fn are_commas_text(lines: &[Line], has_decimal_comma: bool) -> bool {
+    let has_commas = lines.iter().any(|line| line.text.contains(','));
+    let is_phrase = |line: &Line| line.text.split(',').skip(1).all(|rest| rest.starts_with(' '));
+    if has_decimal_comma {
+        !has_commas || has_commas_as_text(lines)
+    } else {
+        has_commas && lines.iter().all(is_phrase)
+    }
+}
+
+/// Returns the separator for rows that should have a single cell. A comma that is not text makes
+/// its row fail.
 ///
 /// # Errors
 /// A separator is a candidate, so the file seems to have several columns.
@@ -136,20 +148,15 @@ pub fn of_one_column(
     readings: &[Reading],
     has_decimal_comma: bool,
 ) -> Result<u8, String> {
-    let has_commas = lines.iter().any(|line| line.text.contains(','));
-    let is_phrase = |line: &Line| line.text.split(',').skip(1).all(|rest| rest.starts_with(' '));
-    let are_commas_text = if has_decimal_comma {
-        !has_commas || has_commas_as_text(lines)
-    } else {
-        has_commas && lines.iter().all(is_phrase)
-    };
+    let are_commas_text = are_commas_text(lines, has_decimal_comma);
     let divides = |reading: &&Reading| {
         reading.is_candidate() && !(are_commas_text && reading.separator == b',')
     };
     match readings.iter().find(divides) {
         Some(reading) => Err(format!(
             "has rows that {} divides, but one column is expected\n\
-             Hint: --delimiter none reads whole lines, and --columns 'NAME,' the first of two cells",
+             Hint: --delimiter none reads whole lines, --decimal , numbers such as 1,5, and \
+             --columns 'NAME,' the first of two cells",
             reading.option()
         )),
         None if are_commas_text => Ok(NO_DELIMITER),

@@ -138,22 +138,22 @@ pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellErro
     Ok(may_be_row)
 }
 
-/// The number of the first line with a backslash that begins no escape of the format `text`.
+/// The number of the first line with a backslash that no writer of the format `text` would have
+/// written, as in `C:\Users` or `C:\2024`.
 fn line_with_stray_backslash(path: &str) -> io::Result<Option<u64>> {
-    let (mut file, mut number, mut is_escaped) = (BufReader::new(File::open(path)?), 1, false);
-    loop {
-        let piece = file.fill_buf()?;
-        if piece.is_empty() {
-            return Ok(None);
-        }
-        for byte in piece {
-            if is_escaped && !b"\\Nbfnrtvx01234567.\t\r\n".contains(byte) {
-                return Ok(Some(number));
+    let is_stray = |cell: &[u8]| {
+        let mut bytes = cell.iter();
+        while bytes.any(|byte| *byte == b'\\') {
+            if bytes.next().is_some_and(|next| !br"\bfnrtv".contains(next)) {
+                return cell != br"\N" && cell != br"\.";
             }
-            is_escaped = !is_escaped && *byte == b'\\';
-            number += u64::from(*byte == b'\n');
         }
-        let length = piece.len();
-        file.consume(length);
+        false
+    };
+    for (line, number) in BufReader::new(File::open(path)?).split(b'\n').zip(1..) {
+        if line?.split(|byte| matches!(byte, b'\t' | b'\r')).any(is_stray) {
+            return Ok(Some(number));
+        }
     }
+    Ok(None)
 }
