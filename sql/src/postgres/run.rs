@@ -461,6 +461,11 @@ impl Connection {
         call: &mut Call<'_>,
     ) -> Result<Outcome> {
         let parsed = &*statement.parsed;
+        if matches!(command, Command::Set { .. } | Command::SetDefaults(_) | Command::ResetAll) {
+            // The batch is one transaction, so new defaults apply only to the next one.
+            let (is_read_only, level) = self.state.modes();
+            self.state.set_modes(is_read_only, level);
+        }
         match command {
             Command::DiscardTemporary => self.session.discard_temporary()?,
             Command::Nothing => {}

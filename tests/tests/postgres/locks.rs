@@ -43,6 +43,19 @@ fn a_level_that_comes_too_late_fails_its_batch() {
 }
 
 #[test]
+fn a_new_default_applies_after_its_batch() {
+    let emulator = Emulator::start();
+    let [mut wire, ..] = connect(&emulator);
+    let batch =
+        "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY, ISOLATION LEVEL SERIALIZABLE;
+        INSERT INTO t VALUES (3, 0); SHOW transaction_isolation";
+    assert_eq!(wire.rows(batch), ["read committed"]);
+    assert_eq!(wire.rows("SHOW transaction_isolation"), ["serializable"]);
+    wire.send(&[query("DELETE FROM t")]);
+    assert_eq!(answer(&mut wire), "ERROR 25006; ready I");
+}
+
+#[test]
 fn a_waiting_batch_has_no_lock_of_a_later_statement() {
     let emulator = Emulator::start();
     let [mut holder, mut batch, mut watcher] = connect(&emulator);
