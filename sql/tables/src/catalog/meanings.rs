@@ -7,6 +7,7 @@ use super::uses::Behaviour;
 use super::{Catalog, Object, Table, Uses};
 use crate::error::{Error, Result};
 use crate::postgres::Declared;
+use crate::value::Type;
 
 /// The columns and enums that the text of a temporary view can name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub struct Meanings {
     behaviours: Vec<Behaviour>,
     /// See [`Uses::row_fields`].
     row_fields: Vec<String>,
+    /// The view's own columns.
+    results: Vec<(String, Type)>,
 }
 
 impl Object {
@@ -28,16 +31,20 @@ impl Object {
     /// # Errors
     /// `Schema`.
     pub fn check_found(&self, uses: &Uses) -> Result<()> {
-        let is_kept = self.meanings.as_ref().is_none_or(|meanings| {
-            self.resolved.as_ref() == Some(&uses.ids)
-                && meanings.found == uses.columns
-                && meanings.behaviours == uses.behaviours
-                && meanings.row_fields == uses.row_fields
-        });
+        let is_kept =
+            self.meanings.as_ref().is_none_or(|meanings| {
+                self.resolved.as_ref() == Some(&uses.ids)
+                    && meanings.found == uses.columns
+                    && meanings.behaviours == uses.behaviours
+                    && meanings.row_fields == uses.row_fields
+                    && meanings.results.iter().zip(&uses.results).all(|((name, old), new)| {
+                        *name != new.name || old.same_kind(&new.data_type)
+                    })
+            });
         if is_kept { Ok(()) } else { Err(outdated(self)) }
     }
 
-    /// The same temporary view, after its own session has replaced a view that it reads.
+    /// The same temporary view, after its own session has changed what it reads.
     pub(crate) fn with_found(&self, uses: &Uses) -> Option<Object> {
         let (found, behaviours) = (uses.columns.clone(), uses.behaviours.clone());
         let meanings = Meanings { found, behaviours, ..self.meanings.clone()? };
@@ -90,6 +97,11 @@ impl Catalog {
             found: uses.columns.clone(),
             behaviours: uses.behaviours.clone(),
             row_fields: uses.row_fields.clone(),
+            results: uses
+                .results
+                .iter()
+                .map(|field| (field.name.clone(), field.data_type))
+                .collect(),
         };
         for id in self.sources(view) {
             meanings.enums.extend(self.enum_version(id));

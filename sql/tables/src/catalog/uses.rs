@@ -2,7 +2,7 @@
 //! resolved. An older program ignores them, and drops them with a replaced text. So they need no
 //! level.
 
-use super::{Catalog, Column, Dialect, Object, ObjectKind};
+use super::{Catalog, Column, Object, ObjectKind};
 use crate::value::{BaseType, Element, Field, Type};
 use std::collections::BTreeSet;
 use std::mem::{Discriminant, discriminant};
@@ -14,7 +14,7 @@ pub struct Uses {
     pub ids: BTreeSet<u32>,
     /// For each name of a value, the ids of its table and column, unless the value is computed.
     pub columns: Vec<Option<(u32, u32)>>,
-    /// How the values of those columns behave. Only PostgreSQL's dialect keeps that (G38).
+    /// How the values of those columns behave. A stored view in GoogleSQL does not keep that (G38).
     pub behaviours: Vec<Behaviour>,
     /// For each name of a value, its line and column, and the depth of the scope that has it.
     pub scopes: BTreeSet<(u64, u64, usize)>,
@@ -78,7 +78,7 @@ impl Object {
 impl Catalog {
     /// The value of [`Uses::behaviours`] for [`Uses::columns`].
     pub fn behaviours(&self, columns: &[Option<(u32, u32)>]) -> Vec<Behaviour> {
-        let named = columns.iter().flatten().filter(|_| self.dialect == Dialect::Postgres);
+        let named = columns.iter().flatten();
         let found = named.filter_map(|(table, id)| self.by_id(*table)?.definition().column(*id));
         found.map(Behaviour::of).collect()
     }
@@ -104,6 +104,7 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalog::Dialect;
 
     #[test]
     fn a_stored_view_has_its_resolved_ids() {

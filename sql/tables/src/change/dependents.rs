@@ -43,7 +43,7 @@ impl Draft<'_> {
         };
         let broken = self.first_broken(&before, former.is_some(), binder)?;
         let Some((user, reason)) = broken.or(changed.map(|user| (user, None))) else {
-            return Ok(());
+            return self.renew_temporary_views(&before, binder);
         };
         *self = before;
         let message = format!("{}: {user} uses it", refusal.message());
@@ -54,6 +54,34 @@ impl Draft<'_> {
                 .with_state(crate::error::SqlState::DependentObjectsStillExist),
             Error::with_hint,
         ))
+    }
+
+    /// Keeps the temporary views valid that were so `before`. Their session has made the change, so it
+    /// has been checked against them.
+    fn renew_temporary_views(&mut self, before: &Draft<'_>, binder: &dyn Formulas) -> Result<()> {
+        if self.all_objects().all(|object| object.meanings.is_none()) {
+            return Ok(());
+        }
+        let (old, new) =
+            (before.catalog_after(Definition::at_rest)?, self.catalog_after(Definition::at_rest)?);
+        let renewed = |view: &Object| {
+            old.check_meanings(view).ok()?;
+            view.check_found(&binder.resolve(&old, view).ok()?).ok()?;
+            view.with_found(&binder.resolve(&new, view).ok()?).filter(|renewed| renewed != view)
+        };
+        for view in Vec::from_iter(self.affected(before, binder).into_iter().filter_map(renewed)) {
+            self.objects.insert(view.id, Some(view));
+        }
+        Ok(())
+    }
+
+    /// The kind and the name of a view or a function. A materialized view has a hidden view.
+    pub(super) fn describe_user(&self, user: &Object) -> String {
+        let owner = self
+            .tables()
+            .find(|table| table.materialized.as_ref().is_some_and(|of| of.view == user.id));
+        owner
+            .map_or_else(|| user.described(), |table| format!("materialized view `{}`", table.name))
     }
 
     /// Binds a new view or function, and stores what it uses. A schema from Cloud Spanner must load
@@ -104,7 +132,7 @@ impl Draft<'_> {
                     (_, Err(is)) if !is_replacement && misses_name(&is) => None,
                     (_, Err(is)) => Some(format!("it would fail: {}", is.message())),
                 };
-                return Ok(Some((user.described(), reason)));
+                return Ok(Some((self.describe_user(user), reason)));
             }
         }
         Ok(None)

@@ -32,10 +32,7 @@ impl Draft<'_> {
                 let is = binder.resolve(catalog, view).ok();
                 is.filter(|is| means_the_same(&was, is, is_replacement))
             };
-            if let Some(is) = kept(&new, &user) {
-                if let Some(view) = user.with_found(&is).filter(|view| *view != user) {
-                    self.objects.insert(view.id, Some(view));
-                }
+            if kept(&new, &user).is_some() {
                 continue;
             }
             let unfinished = self.catalog_after(|table| table)?;
@@ -51,7 +48,9 @@ impl Draft<'_> {
                     let meanings = new.meanings_in(&view, &is);
                     self.objects.insert(view.id, Some(Object { meanings, ..view }));
                 }
-                None if binder.resolve(&new, &user).is_ok() => return Ok(Some(user.described())),
+                None if binder.resolve(&new, &user).is_ok() => {
+                    return Ok(Some(self.describe_user(&user)));
+                }
                 None => continue,
             }
             new = self.catalog_after(Definition::at_rest)?;
