@@ -320,9 +320,14 @@ fn a_list_loads_line_by_line() {
     script(&universe, r"\copy f from f.csv --no-header").fails(&["one column"]);
     script(&universe, r"\copy f from f.csv --no-header --decimal ,").ok();
     assert_eq!(universe.query("SELECT MAX(v) FROM f"), ["2.25"]);
-    universe.file("f.csv", "v\n3,5\n4\n");
+    universe.file("f.csv", "v\n3,5\n0,5\n3,5\n");
     script(&universe, r"\copy f from f.csv --decimal ,").ok();
-    assert_eq!(universe.query("SELECT COUNT(*) FROM f WHERE v = 3.5"), ["1"]);
+    assert_eq!(universe.query("SELECT COUNT(*) FROM f WHERE v = 3.5"), ["2"]);
+    script(&universe, r"\copy g from f.csv --create --decimal ,").ok();
+    assert_eq!(universe.query("SELECT SUM(v) FROM g"), ["7.5"]);
+    universe.file("names.csv", "name\nSmith, John\nLee, Ann\n");
+    script(&universe, r"\copy n from names.csv --create --header").ok();
+    assert_eq!(universe.query("SELECT MIN(name) FROM n"), ["\"Lee, Ann\""]);
     for path in [r"CORP\alice", r"C:\News", r"C:\xampp", r"C:\backup\100"] {
         universe.file("paths.txt", &format!("a\\\\b\\n\n{path}\n"));
         script(&universe, r"\copy t from paths.txt").fails(&["line 2 has a backslash"]);

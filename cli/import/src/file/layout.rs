@@ -302,6 +302,17 @@ impl Head {
         separator::choose(&self.lines, self.readings(), has_decimal_comma(format), widths, fits)
     }
 
+    /// Whether the first line is the header of a single column whose commas are text. Without an
+    /// option, that line could also be a title.
+    fn begins_list(&self, format: &Format) -> bool {
+        let has_decimal_comma = has_decimal_comma(format);
+        (format.header || has_decimal_comma)
+            && format.delimiter.is_none()
+            && self.dialects.iter().all(|dialect| self.record(0, *dialect).cells.spans.len() == 1)
+            && separator::of_one_column(&self.lines[1..], &self.readings(), has_decimal_comma)
+                == Ok(NO_DELIMITER)
+    }
+
     /// The rows with each separator that the file can have.
     fn readings(&self) -> Vec<Reading> {
         let quote = self.regular_dialect().quote;
@@ -457,6 +468,8 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     if format.no_header {
         let widths = Vec::from_iter(Some(format.columns.len()).filter(|count| *count > 0));
         dialect.delimiter = head.separator(format, &widths, |_| true)?.unwrap_or(dialect.delimiter);
+    } else if head.begins_list(format) {
+        dialect.delimiter = NO_DELIMITER;
     }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes

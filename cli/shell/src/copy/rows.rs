@@ -131,7 +131,7 @@ pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellErro
     }
     if may_be_row && let Some(number) = line_with_stray_backslash(path)? {
         return Err(ShellError::command(format!(
-            "{path}: line {number} has a backslash that the format text would drop\n\
+            "{path}: line {number} has a backslash that the format text would not keep\n\
              Hint: --no-header keeps backslashes, and (FORMAT text) reads them as escapes"
         )));
     }
