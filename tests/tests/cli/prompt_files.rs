@@ -124,7 +124,7 @@ fn copy_has_the_options_of_psql() {
             "\\c p",
             "CREATE TEMP TABLE t (id int PRIMARY KEY, s text, a int[])",
             "\\copy t (id, s) from 'in.csv' with (format csv, header, delimiter ';', null '-')",
-            "\\copy t from in.txt",
+            "\\copy t from in.txt (format text)",
             "\\copy t to stdout",
             "COPY (SELECT * FROM t WHERE id < 3) TO STDOUT csv header force quote s",
         ],

@@ -414,7 +414,7 @@ fn count(record: &Record, expected: usize) -> String {
     let hint = if record.raw.starts_with('#') {
         format!("if the line is a comment, --omit-lines {} leaves it out", record.line)
     } else if expected == 1 {
-        "--delimiter none reads whole lines".into()
+        "--delimiter none reads whole lines, and --skip-lines leaves out a title".into()
     } else {
         "a text with a separator needs quotes; without a header, --columns names the cells".into()
     };

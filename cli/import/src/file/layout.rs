@@ -302,9 +302,9 @@ impl Head {
         separator::choose(&self.lines, self.readings(), has_decimal_comma(format), widths, fits)
     }
 
-    /// Whether the first line is the header of a single column whose commas are text. Without an
-    /// option, that line could also be a title.
-    fn begins_list(&self, format: &Format) -> bool {
+    /// Whether the options allow the first line to be the header of a single column whose commas are
+    /// text.
+    fn may_begin_list(&self, format: &Format) -> bool {
         let has_decimal_comma = has_decimal_comma(format);
         (format.header || has_decimal_comma)
             && format.delimiter.is_none()
@@ -456,7 +456,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
 /// Detects the layout for a new table.
 ///
 /// # Errors
-/// The file cannot be read.
+/// The file cannot be read, or has two readings.
 pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess, String> {
     let head = Head::read(lines, format, false)?;
     if let Some(reason) =
@@ -468,8 +468,13 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     if format.no_header {
         let widths = Vec::from_iter(Some(format.columns.len()).filter(|count| *count > 0));
         dialect.delimiter = head.separator(format, &widths, |_| true)?.unwrap_or(dialect.delimiter);
-    } else if head.begins_list(format) {
-        dialect.delimiter = NO_DELIMITER;
+    } else if dialect.delimiter != NO_DELIMITER && head.may_begin_list(format) {
+        return Err(format!(
+            "line {} can be the header of a single column, or a title\n\
+             Hint: add --delimiter none --header for a single column, or --skip-lines {} for a title",
+            head.lines[0].number,
+            head.lines[1].number - 1
+        ));
     }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes

@@ -15,7 +15,7 @@ use command::output::{RowFormat, plural, print_line, print_message};
 use import::{Options, import};
 use options::{Layout, import_flags, layout};
 use sql::catalog::{Column, Dialect};
-use sql::{PartKind, Session, Type, parts_in, read_name};
+use sql::{PartKind, Session, parts_in, read_name};
 use std::fmt;
 
 const USAGE: &str = "write \\copy TABLE from FILE [OPTIONS], \\copy TABLE to FILE [OPTIONS] or \
@@ -158,12 +158,11 @@ async fn load(shell: &mut Shell, request: &Request<'_>) -> Result<(), ShellError
             [only] if format_of(only).is_some() => Some(words),
             [only] => {
                 let catalog = shell.session.catalog().await;
-                let takes_text = |name: &str| {
+                let type_of = |name: &str| {
                     let table = catalog.find(&table)?;
-                    let column = &table.columns()[table.column(name).ok()?];
-                    Some(matches!(column.data_type, Type::String(_) | Type::Bytes(_)))
+                    Some(table.columns()[table.column(name).ok()?].data_type)
                 };
-                let described = |name: &String| (name.clone(), takes_text(name) == Some(true));
+                let described = |name: &String| (name.clone(), type_of(name));
                 let columns = Vec::from_iter(places.iter().map(described));
                 (!rows::is_text(only, &columns)?).then_some(words)
             }

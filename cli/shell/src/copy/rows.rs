@@ -3,7 +3,7 @@
 use crate::ShellError;
 use command::output::{check_lines_are_no_rows, check_no_formula, check_not_empty};
 use sql::CopyFile;
-use sql::{Code, Error, Field, ResultSet, Session, Value};
+use sql::{Code, Error, Field, ResultSet, Session, Type, Value};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
@@ -93,12 +93,12 @@ pub async fn load(
     file.load(session, table, columns, next).await.map_err(failed)
 }
 
-/// Whether a file is empty, or begins with a row in the format `text`. Each column has a name, and
-/// says whether it takes any text.
+/// Whether a file is empty, or begins with a row in the format `text`. Each column has a name and,
+/// if the table has that column, a type.
 ///
 /// # Errors
-/// The first line can be such a row, or a header; or the file has a backslash that is no escape.
-pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellError> {
+/// The first line can be such a row, or a header; or the file has a backslash with two meanings.
+pub fn is_text(path: &str, columns: &[(String, Option<Type>)]) -> Result<bool, ShellError> {
     // The bytes of a pipe can be read only once.
     let Some(Ok(file)) = Path::new(path).is_file().then(|| File::open(path)) else {
         return Ok(false);
@@ -113,15 +113,18 @@ pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellErro
         plain(cell)
             .is_some_and(|cell| columns.iter().any(|(name, _)| plain(name).as_ref() == Some(&cell)))
     };
-    let (may_be_row, may_be_other) = if let [(_, takes_text)] = columns {
+    let takes_text = |(_, data_type): &(String, Option<Type>)| {
+        matches!(data_type, Some(Type::String(_) | Type::Bytes(_)))
+    };
+    let (may_be_row, may_be_other) = if let [only] = columns {
         // Any line is a row of one text, also a title, a header with other columns, or JSON.
         let mut head = std::iter::once(line.clone()).chain(lines.map_while(Result::ok).take(20));
         let is_other = line.starts_with(['{', '['])
             || head.any(|line| line.split([',', ';', '|', '\t']).any(is_name));
-        (*takes_text || !is_other, is_other)
+        (takes_text(only) || !is_other, is_other)
     } else {
         let names = Vec::from_iter(line.split('\t').zip(columns).filter(|(cell, _)| is_name(cell)));
-        (names.iter().all(|(_, (_, takes_text))| *takes_text), names.len() == columns.len())
+        (names.iter().all(|(_, column)| takes_text(column)), names.len() == columns.len())
     };
     if may_be_row && may_be_other {
         return Err(ShellError::command(format!(
@@ -129,29 +132,30 @@ pub fn is_text(path: &str, columns: &[(String, bool)]) -> Result<bool, ShellErro
              Hint: add (FORMAT text), or --header, or name the file .csv, .tsv or .json"
         )));
     }
-    if may_be_row && let Some(number) = line_with_stray_backslash(path)? {
+    if may_be_row && let Some(number) = line_with_unclear_backslash(path, columns)? {
         return Err(ShellError::command(format!(
-            "{path}: line {number} has a backslash that the format text would not keep\n\
+            "{path}: line {number} has a backslash, which can be an escape or part of a value\n\
              Hint: --no-header keeps backslashes, and (FORMAT text) reads them as escapes"
         )));
     }
     Ok(may_be_row)
 }
 
-/// The number of the first line with a backslash that no writer of the format `text` would have
-/// written, as in `C:\Users` or `C:\2024`.
-fn line_with_stray_backslash(path: &str) -> io::Result<Option<u64>> {
-    let is_stray = |cell: &[u8]| {
-        let mut bytes = cell.iter();
-        while bytes.any(|byte| *byte == b'\\') {
-            if bytes.next().is_some_and(|next| !br"\bfnrtv".contains(next)) {
-                return cell != br"\N" && cell != br"\.";
-            }
-        }
-        false
+/// The number of the first line with a backslash that may be meant literally, as in `C:\temp`. That is
+/// each one except in the marks for NULL and for the end, and in the prefix of bytes.
+fn line_with_unclear_backslash(
+    path: &str,
+    columns: &[(String, Option<Type>)],
+) -> io::Result<Option<u64>> {
+    let is_unclear = |(at, cell): (usize, &[u8])| {
+        let has_bytes = matches!(columns.get(at), Some((_, Some(Type::Bytes(_)))));
+        let rest = cell.strip_prefix(br"\\x").filter(|_| has_bytes).unwrap_or(cell);
+        rest.contains(&b'\\') && cell != br"\N"
     };
     for (line, number) in BufReader::new(File::open(path)?).split(b'\n').zip(1..) {
-        if line?.split(|byte| matches!(byte, b'\t' | b'\r')).any(is_stray) {
+        let line = line?;
+        let line = line.strip_suffix(b"\r").unwrap_or(&line);
+        if line != br"\." && line.split(|byte| *byte == b'\t').enumerate().any(is_unclear) {
             return Ok(Some(number));
         }
     }
