@@ -323,7 +323,7 @@ fn a_list_loads_line_by_line() {
     universe.file("f.csv", "v\n3,5\n0,5\n3,5\n");
     script(&universe, r"\copy f from f.csv --decimal ,").ok();
     assert_eq!(universe.query("SELECT COUNT(*) FROM f WHERE v = 3.5"), ["2"]);
-    script(&universe, r"\copy g from f.csv --create --decimal , --delimiter none --header").ok();
+    script(&universe, r"\copy g from f.csv --create --decimal , --delimiter ';'").ok();
     assert_eq!(universe.query("SELECT SUM(v) FROM g"), ["7.5"]);
     script(&universe, r"\copy (SELECT 'a\nb' AS v) to t.tsv").fails(&["would look like rows"]);
 }
@@ -332,12 +332,16 @@ fn a_list_loads_line_by_line() {
 fn a_line_that_can_be_a_title_or_the_header_of_a_list_needs_an_option() {
     let universe = Universe::with(1, "CREATE TABLE t (v STRING(MAX))");
     universe.file("sales.csv", "Sales\n2023,2024\n10,30\n");
-    script(&universe, r"\copy s from sales.csv --create --decimal ,").fails(&["or a title"]);
+    script(&universe, r"\copy s from sales.csv --create --decimal ,").fails(&["is a title"]);
+    universe.file("p.csv", "Price, net\n1,5\n2,75\n");
+    script(&universe, r"\copy p from p.csv --create --decimal ,").fails(&["--delimiter ','"]);
+    script(&universe, r"\copy p from p.csv --create --decimal , --delimiter ';'").ok();
+    assert_eq!(universe.query("SELECT SUM(price_net) FROM p"), ["4.25"]);
     universe.file("n.csv", "Staff\nName, City\nAnn, Rome\n");
     script(&universe, r"\copy n from n.csv --create --header").fails(&["--skip-lines 1"]);
     script(&universe, r"\copy n from n.csv --create --header --skip-lines 1").ok();
     assert_eq!(universe.query("SELECT name, city FROM n"), ["Ann,Rome"]);
-    script(&universe, r"\copy l from n.csv --create --header --delimiter none").ok();
+    script(&universe, r"\copy l from n.csv --create --header --delimiter ';'").ok();
     assert_eq!(universe.query("SELECT MIN(staff) FROM l"), ["\"Ann, Rome\""]);
 }
 
@@ -348,11 +352,17 @@ fn a_backslash_is_an_escape_only_in_a_named_format() {
         universe.file("paths.txt", &format!("\\N\n{path}\n"));
         script(&universe, r"\copy t from paths.txt").fails(&["line 2 has a backslash"]);
     }
+    universe.file("paths.txt", "a\n\\.\nb\n");
+    script(&universe, r"\copy t from paths.txt").fails(&["other lines follow"]);
     universe.file("paths.txt", "C:\\temp\n");
     script(&universe, r"\copy t from paths.txt --no-header").ok();
     script(&universe, r"\copy t from paths.txt (FORMAT text)").ok();
     let both = r"SELECT COUNTIF(v = r'C:\temp'), COUNTIF(v = 'C:\temp') FROM t";
     assert_eq!(universe.query(both), ["1,1"]);
+    universe.file("pairs.txt", "1\t C:\\a\n2\t b\n");
+    script(&universe, "CREATE TABLE u (k INT64, v STRING(MAX)) PRIMARY KEY (k);").ok();
+    script(&universe, r"\copy u from pairs.txt --no-header").ok();
+    assert_eq!(universe.query("SELECT LENGTH(v) FROM u"), ["5", "2"]);
 }
 
 #[test]

@@ -302,15 +302,32 @@ impl Head {
         separator::choose(&self.lines, self.readings(), has_decimal_comma(format), widths, fits)
     }
 
-    /// Whether the options allow the first line to be the header of a single column whose commas are
-    /// text.
-    fn may_begin_list(&self, format: &Format) -> bool {
+    /// Refuses a file for a new table if the options allow it to be a single column whose commas are
+    /// text, and `dialect` divides it.
+    fn check_is_no_list(&self, format: &Format, dialect: Dialect) -> Result<(), String> {
+        let is_given = self.dialects.iter().all(|other| other.delimiter == dialect.delimiter);
+        if is_given || dialect.delimiter == NO_DELIMITER {
+            return Ok(());
+        }
         let has_decimal_comma = has_decimal_comma(format);
-        (format.header || has_decimal_comma)
-            && format.delimiter.is_none()
-            && self.dialects.iter().all(|dialect| self.record(0, *dialect).cells.spans.len() == 1)
-            && separator::of_one_column(&self.lines[1..], &self.readings(), has_decimal_comma)
-                == Ok(NO_DELIMITER)
+        let is_list = |lines| {
+            separator::of_one_column(lines, &self.readings(), has_decimal_comma) == Ok(NO_DELIMITER)
+        };
+        let is_whole = |dialect: &Dialect| self.record(0, *dialect).cells.spans.len() == 1;
+        let other_reading = if self.dialects.iter().all(is_whole) {
+            let may_be_header = format.header || has_decimal_comma;
+            let second = self.lines.get(1).filter(|_| may_be_header && is_list(&self.lines[1..]));
+            second.map(|line| format!("--skip-lines {} if it is a title", line.number - 1))
+        } else {
+            let is_unclear = has_decimal_comma && dialect.delimiter == b',' && is_list(&self.lines);
+            is_unclear.then(|| "--delimiter ',' if its commas are separators".to_owned())
+        };
+        let Some(other) = other_reading else { return Ok(()) };
+        Err(format!(
+            "line {} can be the header of a single column whose values have commas\n\
+             Hint: add --delimiter ';' for a single column, or {other}",
+            self.lines[0].number
+        ))
     }
 
     /// The rows with each separator that the file can have.
@@ -438,6 +455,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
             let (dialect, names) = head.fitting(&lists, format, columns)?;
             let skips_blanks = !format.is_named
+                && dialect.delimiter != b'\t'
                 && (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
             let dialect = Dialect { skips_blanks, ..dialect };
             let comments = head.comments(dialect, false)?;
@@ -468,13 +486,8 @@ pub fn guess(lines: &mut Lines, format: &Format, is_sheet: bool) -> Result<Guess
     if format.no_header {
         let widths = Vec::from_iter(Some(format.columns.len()).filter(|count| *count > 0));
         dialect.delimiter = head.separator(format, &widths, |_| true)?.unwrap_or(dialect.delimiter);
-    } else if dialect.delimiter != NO_DELIMITER && head.may_begin_list(format) {
-        return Err(format!(
-            "line {} can be the header of a single column, or a title\n\
-             Hint: add --delimiter none --header for a single column, or --skip-lines {} for a title",
-            head.lines[0].number,
-            head.lines[1].number - 1
-        ));
+    } else {
+        head.check_is_no_list(format, dialect)?;
     }
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index = indexes

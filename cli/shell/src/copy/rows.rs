@@ -129,34 +129,40 @@ pub fn is_text(path: &str, columns: &[(String, Option<Type>)]) -> Result<bool, S
     if may_be_row && may_be_other {
         return Err(ShellError::command(format!(
             "{path}: line 1 can be a row in the format text, or begin a file with a header or JSON\n\
-             Hint: add (FORMAT text), or --header, or name the file .csv, .tsv or .json"
+             Hint: add --no-header or --header, or name the file .csv, .tsv or .json; \
+             (FORMAT text) reads backslashes as escapes"
         )));
     }
-    if may_be_row && let Some(number) = line_with_unclear_backslash(path, columns)? {
-        return Err(ShellError::command(format!(
-            "{path}: line {number} has a backslash, which can be an escape or part of a value\n\
-             Hint: --no-header keeps backslashes, and (FORMAT text) reads them as escapes"
-        )));
+    if may_be_row && let Some(problem) = unclear_backslash(path, columns)? {
+        return Err(ShellError::command(format!("{path}: {problem}")));
     }
     Ok(may_be_row)
 }
 
-/// The number of the first line with a backslash that may be meant literally, as in `C:\temp`. That is
-/// each one except in the marks for NULL and for the end, and in the prefix of bytes.
-fn line_with_unclear_backslash(
-    path: &str,
-    columns: &[(String, Option<Type>)],
-) -> io::Result<Option<u64>> {
+/// Describes the first backslash that may be meant literally, as in `C:\temp`. That is each one except
+/// in `\N`, in a last line `\.`, and in the prefix of bytes.
+fn unclear_backslash(path: &str, columns: &[(String, Option<Type>)]) -> io::Result<Option<String>> {
     let is_unclear = |(at, cell): (usize, &[u8])| {
         let has_bytes = matches!(columns.get(at), Some((_, Some(Type::Bytes(_)))));
         let rest = cell.strip_prefix(br"\\x").filter(|_| has_bytes).unwrap_or(cell);
         rest.contains(&b'\\') && cell != br"\N"
     };
+    let mut end_mark = None;
     for (line, number) in BufReader::new(File::open(path)?).split(b'\n').zip(1..) {
         let line = line?;
         let line = line.strip_suffix(b"\r").unwrap_or(&line);
-        if line != br"\." && line.split(|byte| *byte == b'\t').enumerate().any(is_unclear) {
-            return Ok(Some(number));
+        if let Some(mark) = end_mark.filter(|_| !line.is_empty()) {
+            return Ok(Some(format!(
+                "line {mark} is \\., which ends the format text, but other lines follow\n\
+                 Hint: remove that line; (FORMAT text) would leave out all lines after it"
+            )));
+        } else if line == br"\." {
+            end_mark = Some(number);
+        } else if line.split(|byte| *byte == b'\t').enumerate().any(is_unclear) {
+            return Ok(Some(format!(
+                "line {number} has a backslash, which can be an escape or part of a value\n\
+                 Hint: --no-header keeps backslashes, and (FORMAT text) reads them as escapes"
+            )));
         }
     }
     Ok(None)
