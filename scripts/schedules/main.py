@@ -13,7 +13,7 @@ import servers
 import specs
 from draw import Schedule
 from play import Run, Stage, Stuck
-from tolerances import TOLERANCES, Difference
+from tolerances import TOLERANCES, Difference, has_read_newer_rows, whole_statement_runs_again
 
 AGREES, DIFFERS = "agree", "differ"
 SHRUNK_MAX = 3
@@ -41,7 +41,10 @@ def compare(expected: Run, found: Run) -> Verdict:
             return Verdict(DIFFERS, f"`{session}: {right.running[session].sql}` gives {own.outcome(session)}, "
                                     f"not {right.outcome(session)}",
                            may_be_early=right.running[session].sql.endswith(("NOWAIT", "SKIP LOCKED")))
-    if expected.tables != found.tables:
+    differing = [name for name, right, own in zip("pc", expected.tables, found.tables, strict=True) if right != own]
+    if differing and all(has_read_newer_rows(found.moments, name) for name in differing):
+        return Verdict(whole_statement_runs_again.__name__)
+    if differing:
         return Verdict(DIFFERS, f"the tables end as {found.tables}, not {expected.tables}")
     return Verdict(AGREES)
 

@@ -98,6 +98,23 @@ def whole_statement_runs_again(it: Difference) -> bool:
         or reads_more and it.other_has(lambda step: step.kind in ("change", "insert", "upsert")))
 
 
+def has_read_newer_rows(moments: list[Moment], table: str) -> bool:
+    """Whether rows of a table were committed while an `INSERT … SELECT` waited. Only its stored values show that it ran again."""
+    changed: set[int] = set()
+    for moment in moments:
+        waiting = [step for session, step in moment.running.items() if session not in moment.answers]
+        copies = any(step.table == table and step.kind in ("insert", "upsert") and " SELECT " in step.sql for step in waiting)
+        for session, answer in moment.answers.items():
+            step = moment.running[session]
+            if step.table == table and step.kind in ("change", "insert", "upsert") and not answer.error:
+                changed.add(session)
+            if answer.status == "I" and session in changed:
+                changed.remove(session)
+                if copies and not answer.error and step.sql != "ROLLBACK":
+                    return True
+    return False
+
+
 def ddl_runs_in_turn(it: Difference) -> bool:
     return it.meridian_waits and it.step.kind == "ddl" and it.other_has(lambda step: step.kind == "ddl")
 
