@@ -139,3 +139,28 @@ fn a_batch_names_a_statement_that_is_no_change() {
         assert!(status.contains("Statement 1 is not valid DML."), "{status}");
     }
 }
+
+#[test]
+fn a_field_that_would_be_dropped_is_refused() {
+    let server = TwoDatabases::start();
+    let (instance, _) = SHOP.split_once("/databases/").expect("a database");
+    let (project, _) = SHOP.split_once("/instances/").expect("an instance");
+    let policy = json!({"policy": {"bindings": [{"role": "r", "members": ["user:ann"]}]}});
+    let scheduled =
+        json!({"instanceId": "more", "instance": {"defaultBackupScheduleType": "AUTOMATIC"}});
+    let dialect = json!({"createStatement": "CREATE DATABASE more", "databaseDialect": 9});
+    let key = "backups?backupId=one&encryptionConfig.kmsKeyName=k";
+    for (method, path, body, message) in [
+        ("POST", format!("{SHOP}:setIamPolicy"), policy, "IAM policies"),
+        ("POST", format!("{project}/instances"), scheduled, "backup schedule"),
+        ("POST", format!("{instance}/databases"), dialect, "dialect does not exist"),
+        ("POST", format!("{instance}/{key}"), json!({}), "UNIMPLEMENTED"),
+        ("PATCH", instance.to_owned(), json!({"instance": {"displayName": "new"}}), "field_mask"),
+    ] {
+        let answer = call(&server, method, &path, &body).to_string();
+        assert!(answer.contains(message), "{path}: {answer}");
+    }
+    let begin = json!({"options": {"readWrite": {"readLockMode": 9}}});
+    let answer = in_session(&server, "beginTransaction", &begin).to_string();
+    assert!(answer.contains("lock mode does not exist"), "{answer}");
+}

@@ -54,7 +54,11 @@ struct Stored {
 pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> Reply<Operation> {
     let requested = request.backup.unwrap_or_default();
     let name = new_name(gateway, &request.parent, &request.backup_id).await?;
-    check_encryption(request.encryption_config.map(|config| config.encryption_type))?;
+    check_encryption(
+        request
+            .encryption_config
+            .map(|config| (config.encryption_type, config.kms_key_name, config.kms_key_names)),
+    )?;
     let database = DatabaseName::parse(&requested.database)?;
     if database.instance.to_string() != request.parent {
         return Err(failure::invalid("A backup belongs to the instance of its database"));
@@ -105,7 +109,11 @@ pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> R
 /// Handles `CopyBackup`.
 pub(super) async fn copy(gateway: &Gateway, request: CopyBackupRequest) -> Reply<Operation> {
     let name = new_name(gateway, &request.parent, &request.backup_id).await?;
-    check_encryption(request.encryption_config.map(|config| config.encryption_type))?;
+    check_encryption(
+        request
+            .encryption_config
+            .map(|config| (config.encryption_type, config.kms_key_name, config.kms_key_names)),
+    )?;
     let (target, original) = ready(gateway, &request.source_backup).await?;
     let now = gateway.registry.now().await?;
     let created = convert::read_timestamp(&original.backup.create_time.unwrap_or_default())?;
@@ -167,7 +175,11 @@ pub(super) async fn restore(
     let instance = InstanceName::parse(&request.parent)?;
     gateway.registry.check_instance(&instance).await?;
     check_id("database", &request.database_id, databases::ID_MAX)?;
-    check_encryption(request.encryption_config.map(|config| config.encryption_type))?;
+    check_encryption(
+        request
+            .encryption_config
+            .map(|config| (config.encryption_type, config.kms_key_name, config.kms_key_names)),
+    )?;
     let name = DatabaseName { instance, database: request.database_id };
     let Some(Source::Backup(backup)) = request.source else {
         return Err(failure::invalid("The request names no backup"));
@@ -359,11 +371,11 @@ async fn new_name(gateway: &Gateway, parent: &str, id: &str) -> Result<String, S
     }
 }
 
-fn check_encryption(kind: Option<i32>) -> Result<(), Status> {
-    match kind {
-        Some(CUSTOMER_MANAGED_ENCRYPTION) => Err(no_client_keys()),
-        _ => Ok(()),
-    }
+/// Takes the type, the key and the further keys of a request's `encryption_config`.
+fn check_encryption(config: Option<(i32, String, Vec<String>)>) -> Result<(), Status> {
+    let (kind, key, keys) = config.unwrap_or_default();
+    let is_default = (0..CUSTOMER_MANAGED_ENCRYPTION).contains(&kind);
+    if is_default && key.is_empty() && keys.is_empty() { Ok(()) } else { Err(no_client_keys()) }
 }
 
 /// Returns the encryption info that tells clients that a backup needs no customer-managed key.

@@ -63,7 +63,9 @@ impl DatabaseAdmin for Gateway {
         let request = request.into_inner();
         let instance = InstanceName::parse(&request.parent)?;
         self.registry.check_instance(&instance).await?;
-        let is_postgres = request.database_dialect() == DatabaseDialect::Postgresql;
+        let is_postgres = DatabaseDialect::try_from(request.database_dialect)
+            .map_err(|_| failure::invalid("The dialect does not exist"))?
+            == DatabaseDialect::Postgresql;
         let dialect = if is_postgres { Dialect::Postgres } else { Dialect::GoogleSql };
         if request.encryption_config.as_ref().is_some_and(|keys| *keys != Default::default()) {
             return Err(backups::no_client_keys());
@@ -247,8 +249,8 @@ impl DatabaseAdmin for Gateway {
         backups::list_operations(self, request.into_inner()).await
     }
 
-    async fn set_iam_policy(&self, _: Request<SetIamPolicyRequest>) -> Reply<Policy> {
-        no_policy()
+    async fn set_iam_policy(&self, request: Request<SetIamPolicyRequest>) -> Reply<Policy> {
+        super::set_policy(request.into_inner())
     }
 
     async fn get_iam_policy(&self, _: Request<GetIamPolicyRequest>) -> Reply<Policy> {

@@ -16,7 +16,7 @@ use googleapis_tonic_google_iam_v1::google::iam::v1::{
     TestIamPermissionsResponse,
 };
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
-use googleapis_tonic_google_spanner_admin_instance_v1::google::spanner::admin::instance::v1::instance::State;
+use googleapis_tonic_google_spanner_admin_instance_v1::google::spanner::admin::instance::v1::instance::{DefaultBackupScheduleType, State};
 use googleapis_tonic_google_spanner_admin_instance_v1::google::spanner::admin::instance::v1::*;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::Database;
 use sql::MutationKind;
@@ -144,6 +144,10 @@ impl InstanceAdmin for Gateway {
     async fn create_instance(&self, request: Request<CreateInstanceRequest>) -> Reply<Operation> {
         let CreateInstanceRequest { parent, instance_id, instance } = request.into_inner();
         let name = InstanceName::parse(&format!("{parent}/instances/{instance_id}"))?;
+        let schedule = instance.as_ref().map(Instance::default_backup_schedule_type);
+        if schedule == Some(DefaultBackupScheduleType::Automatic) {
+            return Err(Status::unimplemented("A default backup schedule is not supported"));
+        }
         let now = Some(convert::write_timestamp(self.ambient.now()));
         let instance = sized(Instance {
             name: name.to_string(),
@@ -172,7 +176,8 @@ impl InstanceAdmin for Gateway {
         let requested = instance.ok_or_else(|| failure::invalid("The request has no instance"))?;
         let name = InstanceName::parse(&requested.name)?;
         let mut known = find(self, &name).await?;
-        for path in field_mask.iter().flat_map(|mask| &mask.paths) {
+        let paths = field_mask.map(|mask| mask.paths).filter(|paths| !paths.is_empty());
+        for path in paths.ok_or_else(|| failure::invalid("The request has no field_mask"))? {
             match &path[..] {
                 // The Python client always lists `config` in the mask, even if it is unchanged.
                 "config" if requested.config == known.config => {}
@@ -225,8 +230,8 @@ impl InstanceAdmin for Gateway {
         self.registry.delete(&name.to_string()).await.map(Response::new)
     }
 
-    async fn set_iam_policy(&self, _: Request<SetIamPolicyRequest>) -> Reply<Policy> {
-        no_policy()
+    async fn set_iam_policy(&self, request: Request<SetIamPolicyRequest>) -> Reply<Policy> {
+        super::set_policy(request.into_inner())
     }
 
     async fn get_iam_policy(&self, _: Request<GetIamPolicyRequest>) -> Reply<Policy> {

@@ -11,7 +11,9 @@ mod operations;
 pub(crate) mod pages;
 mod schema;
 
-use googleapis_tonic_google_iam_v1::google::iam::v1::{Policy, TestIamPermissionsResponse};
+use googleapis_tonic_google_iam_v1::google::iam::v1::{
+    Policy, SetIamPolicyRequest, TestIamPermissionsResponse,
+};
 use prost::Message;
 use prost_types::Any;
 use tonic::{Response, Status};
@@ -30,6 +32,16 @@ fn any(kind: &str, message: &impl Message) -> Any {
 /// unless its session has a database role.
 fn no_policy() -> Reply<Policy> {
     Ok(Response::new(Policy::default()))
+}
+
+/// Accepts only the empty policy, because no other would be enforced.
+fn set_policy(request: SetIamPolicyRequest) -> Reply<Policy> {
+    let Policy { bindings, audit_configs, version: _, etag: _ } =
+        request.policy.unwrap_or_default();
+    if bindings.is_empty() && audit_configs.is_empty() {
+        return no_policy();
+    }
+    Err(Status::unimplemented("IAM policies are not supported; use CREATE USER and GRANT"))
 }
 
 fn all_allowed(permissions: Vec<String>) -> Reply<TestIamPermissionsResponse> {

@@ -103,6 +103,11 @@ async fn run(
         .map_err(|error| failure::of_statement(&error, &request.sql))?
     {
         let Output::Stream(sender, ..) = output else { return Err(changes::misused()) };
+        if statement.mode != QueryMode::Normal {
+            return Err(Status::unimplemented(
+                "A change stream query supports only the mode NORMAL",
+            ));
+        }
         return Box::pin(changes::read(&session, &request, call, &statement.params, sender)).await;
     }
     if changes::is_token(&request.resume_token) {

@@ -214,10 +214,12 @@ async fn begin_read_write(
     };
     let (previous, locks) = match &options.mode {
         Some(Mode::ReadWrite(mode)) => {
-            (mode.multiplexed_session_previous_transaction_id.clone(), mode.read_lock_mode())
+            (mode.multiplexed_session_previous_transaction_id.clone(), mode.read_lock_mode)
         }
         _ => Default::default(),
     };
+    let locks = ReadLockMode::try_from(locks)
+        .map_err(|_| failure::invalid("The read lock mode does not exist"))?;
     let locks = match locks {
         ReadLockMode::Unspecified => ReadLocks::Unspecified,
         ReadLockMode::Pessimistic => ReadLocks::Pessimistic,
