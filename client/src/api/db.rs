@@ -68,6 +68,7 @@ impl Db {
 
     /// Creates a database in GoogleSQL with the schema of `statements`, and opens it.
     pub async fn create_database(&self, name: &str, statements: &[&str]) -> Result<Db, Error> {
+        self.refuse_role("create")?;
         let database = self.databases().create(name, statements).await?;
         Ok(Db::new(database, self.home.clone()))
     }
@@ -79,7 +80,14 @@ impl Db {
 
     /// Drops a database with all its tables.
     pub async fn drop_database(&self, name: &str) -> Result<(), Error> {
+        self.refuse_role("drop")?;
         self.databases().drop_database(name).await
+    }
+
+    fn refuse_role(&self, verb: &str) -> Result<(), Error> {
+        let Some(role) = self.role() else { return Ok(()) };
+        let message = format!("role `{role}` cannot {verb} a database");
+        Err(Error::new(sql::Code::PermissionDenied, message))
     }
 
     /// Returns the handle that makes the next commits of this universe fail.

@@ -43,6 +43,11 @@ async fn the_calls_of_the_reference_work() -> Result<(), Error> {
     for read in [handle.get::<Book>("books", 1).await, clerk.get("books", 1).await] {
         assert_eq!(read.expect_err("the role has no rights").code(), Code::PermissionDenied);
     }
+    for done in
+        [clerk.create_database("shop", &[]).await.map(drop), clerk.drop_database("shop").await]
+    {
+        assert_eq!(done.expect_err("the role has no rights").code(), Code::PermissionDenied);
+    }
     Ok(())
 }
 

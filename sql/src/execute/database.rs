@@ -111,6 +111,11 @@ impl Database {
         self.named.prefix
     }
 
+    /// The role that [`as_role`](Self::as_role) has given to this handle.
+    pub fn role(&self) -> Option<&str> {
+        self.role.as_deref()
+    }
+
     /// Returns a handle to this database whose sessions and transactions run with the given role.
     /// They have only the privileges that are granted to the role. [`Transaction::inner`] has no
     /// such limits.
