@@ -16,6 +16,7 @@
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
 //! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
+//! | [`fields::the_binder_names_every_field`] | a clause that is parsed must not be dropped unseen |
 //! | [`walks::trees_are_walked_through_the_adapter`] | each other walk compiles a megabyte of code |
 //! | [`targets::libraries_switch_off_only_the_tests_that_they_lack`] | an empty test binary costs a second build of its crate |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
@@ -31,6 +32,7 @@
 //! The scanning functions take text and return findings, so each rule can also be tested with a
 //! violation.
 
+mod fields;
 mod layers;
 mod messages;
 mod modes;

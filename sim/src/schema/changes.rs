@@ -143,7 +143,7 @@ async fn part_twins(process: &mut Process, rows: u32) {
     };
     let done = process.risk(|client, databases| async move {
         let (_, schema) = databases.open(MAIN).await?;
-        let drop_it = Change::DropIndex { name: index.name.clone(), if_exists: true };
+        let drop_it = Change::DropIndex { name: index.name.clone(), if_exists: true, kind: None };
         schema.apply(&[drop_it]).await?;
         apply(&client, &schema, &twins).await?;
         let part = async {
@@ -178,7 +178,7 @@ fn draw(rng: &mut SeededRng) -> Change {
                 interleave_in: None,
             })
         }
-        5..=7 => Change::DropIndex { name, if_exists: true },
+        5..=7 => Change::DropIndex { name, if_exists: true, kind: None },
         8 => alter(TableChange::AlterColumn(column("b", rng.random_bool(0.5)))),
         _ if rng.random_bool(0.5) => {
             alter(TableChange::AddColumn { column: column("c", false), if_not_exists: true })

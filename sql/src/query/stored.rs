@@ -67,6 +67,10 @@ impl Formulas for SharedEngine {
         super::uses::restate(old, new, view)
     }
 
+    fn declarable(&self, stored: &str) -> Option<String> {
+        stack::parsing(|| parser::expression::without_dropped(stored))
+    }
+
     fn compile(
         &self,
         zone: Option<&str>,
@@ -361,6 +365,7 @@ fn parse(text: &str) -> Result<Expr> {
         && let Some(SelectItem::UnnamedExpr(mut expr)) = select.projection.pop()
     {
         parser::expression::regroup_stored(&mut expr);
+        language::syntax::stored::remove_dropped(&mut expr, Dialect::GoogleSql);
         return Ok(expr);
     }
     Err(Error::internal(format!("the expression `{text}` cannot be read")))
@@ -369,6 +374,37 @@ fn parse(text: &str) -> Result<Expr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stored_call_keeps_its_value_without_the_clauses_that_were_dropped() {
+        let text =
+            "ABS(DISTINCT -1) + ABS(-2 IGNORE NULLS ORDER BY 1) + LENGTH(TRIM('ab', 'a', 'b'))";
+        let found = constant(&parse(text).expect("valid"), &Type::Int64, None, &NO_PARAMS);
+        assert_eq!(found.expect("a value"), Some(Value::Int64(4)));
+    }
+
+    #[test]
+    fn a_stored_view_with_dropped_clauses_binds_and_is_dumped_without_them() -> Result<()> {
+        use tables::change::{Change, CreateObject, NewObject, Plan};
+        let query =
+            "SELECT * FROM UNNEST([ABS(DISTINCT 5)]) WITH ORDINALITY AS e UNION ALL SELECT 7";
+        let (tables, names) = Default::default();
+        let view = CreateObject {
+            name: "v".into(),
+            if_not_exists: false,
+            or_replace: false,
+            kind: NewObject::View { query: query.into(), is_definer: false, tables, names },
+            clauses: Default::default(),
+        };
+        let engine = SharedEngine::default();
+        let mut plan = Plan::new(Arc::new(Catalog::empty(Dialect::GoogleSql)));
+        plan.add(&Change::CreateObject(view), &engine)?;
+        let catalog = plan.catalog()?;
+        let [_, after] = tables::catalog::Dump::new(&catalog, &engine)?.of_database();
+        let query = "SELECT * FROM UNNEST([ABS(5)]) AS e UNION ALL SELECT 7";
+        assert_eq!(after, [format!("CREATE VIEW v SQL SECURITY INVOKER AS {query}")]);
+        Ok(())
+    }
 
     #[test]
     fn a_stored_complement_keeps_its_value() {

@@ -1,8 +1,9 @@
 //! Binds calls of aggregate functions, with their clauses.
 
 use super::scope::{Level, Named};
-use super::{Binder, not_allowed, refusal};
+use super::{Binder, not_allowed, refusal, refuse_if};
 use crate::googlesql::parse::position;
+use crate::syntax::walk;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, SortKey};
 use scalar::functions::strings::COLLATE;
 use scalar::{Datum, Type};
@@ -11,6 +12,7 @@ use sqlparser::ast::{
     FunctionArguments, HavingBound, HavingBoundKind, NullTreatment, Spanned,
 };
 use sqlparser::tokenizer::Span;
+use std::ops::ControlFlow;
 use tables::Error;
 use tables::Result;
 use tables::postgres::SqlState;
@@ -20,6 +22,7 @@ pub(crate) struct Written<'c> {
     /// The name in upper case.
     pub name: String,
     pub span: Span,
+    pub over: Option<&'c ast::WindowType>,
     pub arguments: Vec<&'c ast::Expr>,
     /// The table in `COUNT(table.*)`.
     counted: Option<&'c ast::ObjectName>,
@@ -34,10 +37,9 @@ pub(crate) struct Written<'c> {
 
 impl<'c> Written<'c> {
     pub fn of(call: &'c ast::Function) -> Result<Written<'c>> {
-        let name = call.name.to_string().to_uppercase();
         let ast::Function {
-            name: _,
-            over: _,
+            name: path,
+            over,
             uses_odbc_syntax: _,
             parameters: FunctionArguments::None,
             args: FunctionArguments::List(list),
@@ -46,8 +48,9 @@ impl<'c> Written<'c> {
             within_group,
         } = call
         else {
-            return Err(refusal(&format!("this form of {name}")));
+            return Err(refusal(&format!("this form of {}", call.name.to_string().to_uppercase())));
         };
+        let name = path.to_string().to_uppercase();
         let ast::FunctionArgumentList { duplicate_treatment, args, clauses } = list;
         let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let mut written = Written {
@@ -57,7 +60,8 @@ impl<'c> Written<'c> {
                 _ => None,
             },
             name,
-            span: call.name.span(),
+            span: path.span(),
+            over: over.as_ref(),
             is_distinct,
             nulls: *null_treatment,
             filter: filter.as_deref(),
@@ -70,10 +74,15 @@ impl<'c> Written<'c> {
             match clause {
                 FunctionArgumentClause::IgnoreOrRespectNulls(nulls) => written.nulls = Some(*nulls),
                 FunctionArgumentClause::OrderBy(order) => written.order = order,
-                FunctionArgumentClause::Having(having) => written.having = Some(having),
+                FunctionArgumentClause::Having(having) if written.having.is_none() => {
+                    written.having = Some(having)
+                }
                 FunctionArgumentClause::Limit(limit) => written.limit = Some(limit),
                 clause => return Err(refusal(&format!("{clause} in {}", written.name))),
             }
+        }
+        if !written.order.is_empty() && !within_group.is_empty() {
+            return Err(Error::syntax(format!("{} has ORDER BY and WITHIN GROUP", written.name)));
         }
         Ok(written)
     }
@@ -102,6 +111,22 @@ impl<'c> Written<'c> {
             .with_state(SqlState::GroupingError)
             .with_hint("compute it in a subquery")
     }
+}
+
+/// Whether a `SELECT` or its `ORDER BY` has `COUNT(table.*)`.
+pub(super) fn counts_table(select: &ast::Select, order: &[ast::OrderByExpr]) -> bool {
+    let find = |expr: &ast::Expr| match expr {
+        ast::Expr::Function(call)
+            if let FunctionArguments::List(list) = &call.args
+                && let [FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(_))] =
+                    &list.args[..] =>
+        {
+            ControlFlow::Break(())
+        }
+        _ => ControlFlow::Continue(()),
+    };
+    walk::expressions(select, find).is_break()
+        || order.iter().any(|key| walk::expressions(&key.expr, find).is_break())
 }
 
 /// Returns the arguments of a call. The `*` of `COUNT(*)` does not count as one.
@@ -163,19 +188,30 @@ impl Binder<'_> {
 
     /// Binds the function and its arguments, and the clauses that window functions have too.
     pub(super) fn plain_call(&mut self, written: &Written<'_>) -> Result<(AggregateCall, Type)> {
+        let (function, mut arguments, data_type) = self.dialect.aggregate(self, written)?;
         if let Some(table) = written.counted {
-            let columns =
-                self.parts_of(&ast::SelectItemQualifiedWildcardKind::ObjectName(table.clone()));
-            let is_optional = columns.is_ok_and(|all| all.iter().any(|named| named.is_optional));
-            self.refuse_new(is_optional, "COUNT(table.*) for the optional side of an outer join")?;
+            arguments.extend(self.presence_of(table)?);
         }
-        let (function, arguments, data_type) = self.dialect.aggregate(self, written)?;
         let call = AggregateCall {
             is_distinct: written.is_distinct,
             skips_null: written.skips_null(function.skips_null)?,
             ..AggregateCall::new(function, arguments)
         };
         Ok((call, data_type))
+    }
+
+    /// A value that is NULL where `table.*` has no row, or `None` if it always has one.
+    fn presence_of(&mut self, table: &ast::ObjectName) -> Result<Option<Expr>> {
+        let parts =
+            self.parts_of(&ast::SelectItemQualifiedWildcardKind::ObjectName(table.clone()))?;
+        if !parts.is_empty() && parts.iter().all(|named| named.table.is_empty()) {
+            // They are the fields of a STRUCT, or the properties of a node or an edge.
+            let path = Vec::from_iter(table.0.iter().filter_map(|part| part.as_ident().cloned()));
+            return Ok(Some(self.path(&path)?.expr));
+        }
+        let presence = parts.iter().find_map(|named| named.presence.clone());
+        let is_unknown = presence.is_none() && parts.iter().any(|named| named.is_optional);
+        refuse_if(is_unknown, "COUNT(table.*) for this outer join").map(|()| presence)
     }
 
     /// Binds `FILTER`. The arguments are not computed for the rows that it leaves out.

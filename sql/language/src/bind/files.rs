@@ -1,7 +1,7 @@
 //! Binds `FROM 'sales.csv'`. Only a statement that is given [`Files`] can read one.
 
 use super::Binder;
-use super::from::{Source, marked_name};
+use super::from::{NamedTable, Source, marked_name};
 use super::scope::Named;
 use crate::googlesql::parse::is_system_schema;
 use crate::googlesql::parse::suggestions::FROM_FILE;
@@ -58,25 +58,14 @@ impl Binder<'_> {
     }
 
     /// Returns the path in `read_csv('sales.csv')`, which is DuckDB's other spelling of the string.
-    pub(super) fn read_call<'f>(&self, factor: &'f ast::TableFactor) -> Option<&'f str> {
-        let ast::TableFactor::Table {
-            name,
-            args: Some(ast::TableFunctionArgs { args, settings: None }),
-            with_hints,
-            version: None,
-            with_ordinality: false,
-            ..
-        } = factor
-        else {
-            return None;
-        };
+    pub(super) fn read_call<'f>(&self, call: &NamedTable<'f>) -> Option<&'f str> {
         let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(ast::Expr::Value(path)))] =
-            &args[..]
+            call.arguments?
         else {
             return None;
         };
-        let is_reader = READERS.iter().any(|own| marked_name(name).eq_ignore_ascii_case(own));
-        let reads = is_reader && with_hints.is_empty() && self.environment.files.is_some();
+        let is_reader = READERS.iter().any(|own| marked_name(call.name).eq_ignore_ascii_case(own));
+        let reads = is_reader && self.environment.files.is_some();
         match &path.value {
             ast::Value::SingleQuotedString(path) if reads => Some(path),
             _ => None,

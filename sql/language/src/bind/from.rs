@@ -11,6 +11,7 @@ use crate::googlesql::parse::suggestions::FROM_FILE;
 use crate::googlesql::parse::{is_system_schema, parse_with_hints, position};
 use crate::postgres;
 use crate::syntax::Ast;
+use crate::syntax::stored::{is_no_lock, remove_dropped};
 use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
 use proto::request::LockMode;
 use scalar::Type;
@@ -53,6 +54,56 @@ pub(super) fn schema_of_table(table: &Table) -> Option<String> {
 pub(crate) struct Source {
     pub rel: Rel,
     pub names: Vec<Named>,
+}
+
+/// A name in `FROM`, or a call of a table function.
+#[derive(Clone, Copy)]
+pub(crate) struct NamedTable<'f> {
+    pub name: &'f ast::ObjectName,
+    pub arguments: Option<&'f [ast::FunctionArg]>,
+    pub alias: &'f Option<ast::TableAlias>,
+    pub sample: &'f Option<ast::TableSampleKind>,
+}
+
+impl<'f> NamedTable<'f> {
+    /// Returns `None` for other kinds of tables, and refuses the clauses that no such table takes.
+    pub fn of(factor: &'f TableFactor) -> Result<Option<NamedTable<'f>>> {
+        let TableFactor::Table {
+            name,
+            alias,
+            args,
+            with_hints,
+            version,
+            with_ordinality,
+            partitions,
+            json_path,
+            sample,
+            index_directives,
+            inheritance,
+        } = factor
+        else {
+            return Ok(None);
+        };
+        refuse_if(version.is_some(), "FOR SYSTEM_TIME").map_err(|error| {
+            error
+                .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'")
+        })?;
+        refuse_if(*with_ordinality, "WITH ORDINALITY after a table function")
+            .map_err(|error| error.with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET"))?;
+        refuse_if(!with_hints.iter().all(is_no_lock), "WITH (…) after a table")?;
+        refuse_if(!partitions.is_empty(), "PARTITION after a table")?;
+        refuse_if(json_path.is_some(), "a JSON path after a table")?;
+        refuse_if(!index_directives.is_empty(), "USE INDEX")?;
+        refuse_if(inheritance.is_some(), "ONLY, or * after a table,")?;
+        let arguments = match args {
+            None => None,
+            Some(ast::TableFunctionArgs { args, settings }) => {
+                refuse_if(settings.is_some(), "SETTINGS")?;
+                Some(&args[..])
+            }
+        };
+        Ok(Some(NamedTable { name, arguments, alias, sample }))
+    }
 }
 
 /// The binder's state while it binds the query of a view.
@@ -146,27 +197,16 @@ impl Binder<'_> {
 
     fn table_factor(&mut self, factor: &TableFactor, left: [&[Named]; 2]) -> Result<Source> {
         self.count_table()?;
+        let named = NamedTable::of(factor)?;
         let (mut source, alias, sample) = match factor {
-            TableFactor::Table {
-                name,
-                alias,
-                args: None,
-                with_hints,
-                version: None,
-                with_ordinality: false,
-                partitions,
-                json_path: None,
-                sample,
-                index_directives,
-                inheritance: None,
-            } if partitions.is_empty() && index_directives.is_empty() => {
-                let is_harmless = |hint: &ast::Expr| matches!(hint, ast::Expr::Identifier(word) if word.value.eq_ignore_ascii_case("NOLOCK"));
-                self.refuse_new(!with_hints.iter().all(is_harmless), "WITH (…) after a table")?;
+            _ if let Some(NamedTable { name, arguments: None, alias, sample }) = named => {
                 let source = self.named(name, alias);
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }
-            TableFactor::Table { alias, sample, .. } if let Some(path) = self.read_call(factor) => {
-                (self.file(path, name_of(alias))?, alias, sample)
+            _ if let Some(call) = named
+                && let Some(path) = self.read_call(&call) =>
+            {
+                (self.file(path, name_of(call.alias))?, call.alias, call.sample)
             }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
@@ -434,7 +474,7 @@ impl Binder<'_> {
                 "a view in GoogleSQL needs the time zone of its database",
             ));
         }
-        let (Ast::Query(query), hints) = (match catalog.dialect {
+        let (Ast::Query(mut query), hints) = (match catalog.dialect {
             Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
             Dialect::Postgres => {
                 crate::postgres::parse::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
@@ -442,6 +482,7 @@ impl Binder<'_> {
         }) else {
             return Err(Error::internal("the query of a view cannot be read"));
         };
+        remove_dropped(&mut query, catalog.dialect);
         let has_all_rights = self.has_all_rights() || view.is_definer;
         let outer = self.view.replace(ViewContext {
             depth,
@@ -560,7 +601,11 @@ fn column_names(alias: &ast::TableAlias, count: usize, rules: Rules) -> Result<V
         let error = Error::syntax(format!("`{name}` has {count} columns, but names {listed}"));
         return Err(error.with_state(SqlState::InvalidColumnReference));
     }
-    Ok(columns.iter().map(|column| column.name.value.clone()).collect())
+    let name = |ast::TableAliasColumnDef { name, data_type }: &_| {
+        refuse_if(data_type.is_some(), "a type in the columns of an alias")?;
+        Ok(name.value.clone())
+    };
+    columns.iter().map(name).collect()
 }
 
 /// The type of a system table's column. The options of an array of STRUCTs are its fields.

@@ -100,18 +100,12 @@ fn arguments<'c>(
         Error::type_error(format!("function `{function}` takes ({})", names.join(", ")))
     };
     let FunctionArguments::List(list) = &call.args else { return Err(wrong()) };
-    if call.over.is_some()
-        || call.filter.is_some()
-        || list.duplicate_treatment.is_some()
-        || !list.clauses.is_empty()
-    {
-        return Err(wrong());
-    }
+    crate::syntax::calls::refuse_clauses(call)?;
     let mut given = vec![None; parameters.len()];
     for (index, argument) in list.args.iter().enumerate() {
         let (position, value) = match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => (Some(index), value),
-            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ } => (
                 parameters
                     .iter()
                     .position(|parameter| super::is_same(&parameter.name, &name.value)),

@@ -8,6 +8,7 @@ use super::aggregate::Written;
 use super::from::Source;
 use super::scope::Level;
 use super::{Binder, Operand};
+use crate::syntax::calls::refuse_clauses;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::{Datum, Type};
 use sqlparser::ast;
@@ -83,6 +84,7 @@ fn shorthand(item: &ast::Expr) -> Result<Option<(bool, Lists<'_>)>> {
             Some((matches!(item, ast::Expr::Cube(_)), lists.iter().map(Vec::as_slice).collect()))
         }
         ast::Expr::Function(call) if is(call, "CUBE") || is(call, "ROLLUP") => {
+            refuse_clauses(call)?;
             Some((is(call, "CUBE"), Written::of(call)?.arguments.into_iter().map(parts).collect()))
         }
         _ => None,
@@ -108,10 +110,10 @@ impl Binder<'_> {
     /// Binds a call of `GROUPING`.
     pub(crate) fn grouping(&mut self, call: &ast::Function) -> Result<Operand> {
         let written = Written::of(call)?;
-        if self.level().aggregates.is_none() || call.over.is_some() {
+        if self.level().aggregates.is_none() || written.over.is_some() {
             return Err(written.misplaced());
         }
-        self.refuse_new(written.filter.is_some(), "GROUPING with FILTER")?;
+        refuse_clauses(call)?;
         if !(1..=ARGUMENTS_MAX).contains(&written.arguments.len()) {
             return Err(Error::type_error(format!("GROUPING takes 1 to {ARGUMENTS_MAX} keys")));
         }

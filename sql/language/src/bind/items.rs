@@ -113,20 +113,21 @@ impl Binder<'_> {
             [&except.first_element].into_iter().chain(&except.additional_elements)
         });
         for name in excepted.chain(excluded(opt_exclude.as_ref())?) {
-            let is_known = |name: &Ident| items.iter().any(|item| item.has_name(&name.value));
-            let column = self.by_heading(name).filter(|column| !is_known(name) && is_known(column));
-            let name = column.as_ref().unwrap_or(name);
-            if !is_known(name) {
-                let message = format!("`*` has no column `{}`", name.value);
-                let error = Error::new(Code::UnknownColumn, message).with_column(&name.value);
-                return Err(error.at(position(name.span)));
-            }
-            items.retain(|item| !item.has_name(&name.value));
+            let name = self.column_of_star(&items, name)?;
+            items.retain(|item| !item.has_name(&name));
         }
-        for replaced in opt_replace.iter().flat_map(|replace| &replace.items) {
-            for item in items.iter_mut().filter(|item| item.has_name(&replaced.column_name.value)) {
-                *item = self.item(&replaced.expr, Some(&Ident::new(&item.name)))?;
+        let mut replaced = Vec::new();
+        for element in opt_replace.iter().flat_map(|replace| &replace.items) {
+            let ast::ReplaceSelectElement { expr, column_name, as_keyword: _ } = &**element;
+            let name = self.column_of_star(&items, column_name)?;
+            if replaced.iter().any(|earlier: &String| is_same(earlier, &name)) {
+                let error = Error::syntax(format!("REPLACE names column `{name}` twice"));
+                return Err(error.at(position(column_name.span)));
             }
+            for item in items.iter_mut().filter(|item| item.has_name(&name)) {
+                *item = self.item(expr, Some(&Ident::new(&item.name)))?;
+            }
+            replaced.push(name);
         }
         items.retain(|item| !item.is_hidden);
         if items.is_empty()
@@ -137,6 +138,18 @@ impl Binder<'_> {
         }
         self.note_star(wildcard_token.0.span.start, &items);
         Ok(items)
+    }
+
+    /// The name of the column that `EXCEPT` or `REPLACE` means.
+    fn column_of_star(&self, items: &[Named], name: &Ident) -> Result<String> {
+        let is_known = |name: &Ident| items.iter().any(|item| item.has_name(&name.value));
+        let known =
+            [Some(name.clone()), self.by_heading(name)].into_iter().flatten().find(is_known);
+        known.map(|name| name.value).ok_or_else(|| {
+            let message = format!("`*` has no column `{}`", name.value);
+            let error = Error::new(Code::UnknownColumn, message).with_column(&name.value);
+            error.at(position(name.span))
+        })
     }
 
     /// Gives an item of a select list its column. See [`column_for`](Self::column_for).
@@ -258,8 +271,7 @@ pub(crate) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
     let ast::Expr::Function(call) = expr else { return None };
     let ast::FunctionArguments::List(list) = &call.args else { return None };
     let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return None };
-    let is_plain =
-        list.duplicate_treatment.is_none() && list.clauses.is_empty() && call.filter.is_none();
+    let is_plain = crate::syntax::calls::clause_of(call).is_none();
     match &list.args[..] {
         [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] if is_plain => {
             name.value.eq_ignore_ascii_case("UNNEST").then_some(argument)

@@ -124,7 +124,7 @@ impl Binder<'_> {
     /// Lets the whole rows of a side be NULL where the join adds them. A scan needs no further column.
     fn marked(&mut self, Source { mut rel, mut names }: Source) -> Source {
         names.iter_mut().for_each(|named| named.is_optional = true);
-        if !self.dialect.rules().has_standard_tables {
+        if !self.dialect.rules().has_standard_tables && !self.counts_tables {
             return Source { rel, names };
         }
         let never_null = match &rel {

@@ -23,7 +23,7 @@
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
 //! The binder takes every field of a syntax node apart, and refuses what it does not implement
-//! (B8).
+//! (B8). `syntax::no_effect` lists the fields that it may discard.
 
 pub(crate) mod aggregate;
 mod change;
@@ -202,6 +202,8 @@ pub(crate) struct Binder<'b> {
     is_for_update: bool,
     /// The clauses such as `FOR UPDATE` of the query whose `FROM` is being bound (G50).
     row_locks: Vec<row_locks::Wanted>,
+    /// Whether a `SELECT` has `COUNT(table.*)`, for which an outer join must mark the rows that it adds.
+    counts_tables: bool,
     /// Whether the statement calls `SEARCH` or a relative.
     pub(crate) searches: bool,
     privileges: Privileges,
@@ -370,6 +372,7 @@ impl<'b> Binder<'b> {
             lock: Lock::Read,
             is_for_update: false,
             row_locks: Vec::new(),
+            counts_tables: false,
             searches: false,
             privileges: Privileges::default(),
             uses: BTreeSet::new(),

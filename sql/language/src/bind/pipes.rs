@@ -82,7 +82,9 @@ impl Binder<'_> {
             P::Aggregate { full_table_exprs, group_by_expr } => {
                 self.aggregated(source, group_by_expr, full_table_exprs, is_modified)
             }
-            P::Call { function, .. } => self.pipe_call(source, Call::of(operator), function),
+            P::Call { function, alias } if alias.as_ref().is_none_or(|name| name.value == "_") => {
+                self.pipe_call(source, Call::of(operator), function)
+            }
             P::OrderBy { exprs } => self.sorted(source, exprs),
             P::Limit { expr, offset } => self.paged(source, offset.as_ref(), Some(expr)),
             P::As { alias } => {
@@ -121,9 +123,7 @@ impl Binder<'_> {
             Some(Call::Drop) => return self.drop_columns(source, function),
             Some(Call::Struct) => ValueTableMode::AsStruct,
             Some(Call::Value) => ValueTableMode::AsValue,
-            Some(Call::Distinct)
-                if super::aggregate::Written::of(function)?.arguments.is_empty() =>
-            {
+            Some(Call::Distinct) => {
                 let mut rows = self.all_of(source);
                 rows.rel = self.distinct(rows.rel, &rows.outputs)?;
                 return Ok(self.with_tables(rows));

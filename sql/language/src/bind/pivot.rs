@@ -120,8 +120,8 @@ impl Binder<'_> {
             for call in calls {
                 items.push(SelectItem::UnnamedExpr(restricted(aggregate_of(call)?, key, value)));
                 let (name, synonym) = match &call.alias {
-                    Some(Ident { value: own, .. }) => {
-                        (format!("{label}_{own}"), format!("{own}_{label}"))
+                    Some(own) => {
+                        (format!("{label}_{}", own.value), format!("{}_{label}", own.value))
                     }
                     None => (label.clone(), format!("_{label}")),
                 };

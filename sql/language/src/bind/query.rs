@@ -60,11 +60,14 @@ impl Binder<'_> {
             limit_clause,
             fetch,
             locks,
-            for_clause: _,
+            for_clause,
             settings,
             format_clause,
             pipe_operators,
         } = query;
+        if let Some(clause) = for_clause {
+            return Err(refusal(&clause.to_string()));
+        }
         let fetched =
             fetch.as_ref().map(|fetch| as_limit(fetch, limit_clause.as_ref())).transpose()?;
         let limit_clause = fetched.as_ref().or(limit_clause.as_ref());
@@ -129,7 +132,7 @@ impl Binder<'_> {
                 self.first_rows(
                     rel,
                     keys,
-                    offset.as_ref().map(|offset| &offset.value),
+                    offset.as_ref().map(|ast::Offset { value, rows: _ }| value),
                     limit.as_ref(),
                 )
             }
@@ -213,8 +216,8 @@ impl Binder<'_> {
             SetExpr::Select(select) => return self.select(select, order),
             SetExpr::Query(query) if is_unordered(query) => return self.query_with(query, order),
             SetExpr::Query(query) => self.query(query)?,
-            SetExpr::SetOperation { op, set_quantifier, .. } => {
-                self.set_operation(body, *op, *set_quantifier)?
+            SetExpr::SetOperation { left, op, set_quantifier, right } => {
+                self.set_operation([left, right], *op, *set_quantifier)?
             }
             SetExpr::Values(values) => self.listed(values)?,
             _ => return Err(refusal("a statement inside a query")),
@@ -238,8 +241,10 @@ impl Binder<'_> {
         order: &'o [ast::OrderByExpr],
         positions: Option<&[Named]>,
     ) -> Result<Vec<Key<'o>>> {
-        if let ([ast::OrderByExpr { expr: ast::Expr::Identifier(word), options, .. }], Some(all)) =
-            (order, positions)
+        if let (
+            [ast::OrderByExpr { expr: ast::Expr::Identifier(word), options, with_fill: None }],
+            Some(all),
+        ) = (order, positions)
             && word.quote_style.is_none()
             && word.value.eq_ignore_ascii_case("ALL")
             && self.environment.postgres.is_none()
@@ -255,6 +260,10 @@ impl Binder<'_> {
         let mut keys = Vec::with_capacity(order.len());
         for ast::OrderByExpr { expr, options, with_fill } in order {
             refuse_if(with_fill.is_some(), "WITH FILL")?;
+            refuse_if(
+                matches!(options.sort, Some(ast::OrderBySort::Using(_))),
+                "ORDER BY … USING",
+            )?;
             let (expr, collation) = match expr {
                 ast::Expr::Collate { expr, collation } => (&**expr, Some(collation)),
                 plain => (plain, None),
@@ -333,14 +342,16 @@ impl Binder<'_> {
 fn as_limit(fetch: &ast::Fetch, before: Option<&ast::LimitClause>) -> Result<ast::LimitClause> {
     let ast::Fetch { with_ties, percent, quantity } = fetch;
     refuse_if(*with_ties || *percent, "FETCH with PERCENT or TIES")?;
-    let offset = match before {
-        None => None,
-        Some(ast::LimitClause::LimitOffset { limit: None, offset, .. }) => offset.clone(),
+    let (offset, limit_by) = match before {
+        None => (None, Vec::new()),
+        Some(ast::LimitClause::LimitOffset { limit: None, offset, limit_by }) => {
+            (offset.clone(), limit_by.clone())
+        }
         Some(_) => return Err(Error::syntax("a query cannot have both LIMIT and FETCH")),
     };
     let one = || ast::Expr::value(ast::Value::Number("1".into(), false));
     let limit = Some(quantity.clone().unwrap_or_else(one));
-    Ok(ast::LimitClause::LimitOffset { limit, offset, limit_by: Vec::new() })
+    Ok(ast::LimitClause::LimitOffset { limit, offset, limit_by })
 }
 
 fn is_unordered(query: &ast::Query) -> bool {
@@ -353,7 +364,8 @@ fn is_unordered(query: &ast::Query) -> bool {
 
 /// The position, from 0, that a whole number in `ORDER BY` or `GROUP BY` stands for.
 pub(super) fn ordinal(clause: &str, expr: &ast::Expr, count: usize) -> Result<Option<usize>> {
-    let ast::Expr::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, _), .. }) = expr
+    let ast::Expr::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, _), span: _ }) =
+        expr
     else {
         return Ok(None);
     };

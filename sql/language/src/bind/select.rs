@@ -7,6 +7,7 @@
 //! All clauses are first bound over the rows of `FROM`. If the query groups, each part that equals a
 //! grouping key then becomes that key's column, and no other column of `FROM` may remain.
 
+use super::aggregate::counts_table;
 use super::from::Source;
 use super::grouping_sets::Sets;
 use super::items::without_repeats;
@@ -82,13 +83,17 @@ impl<'s> Shape<'s> {
         }
     }
 
-    fn of(select: &'s ast::Select, may_be_empty: bool) -> Result<Shape<'s>> {
+    /// Also returns the `FROM` clause.
+    fn of(
+        select: &'s ast::Select,
+        may_be_empty: bool,
+    ) -> Result<(Shape<'s>, &'s [ast::TableWithJoins])> {
         let ast::Select {
             select_token: _,
             top_before_distinct: _,
             window_before_qualify: _,
             optimizer_hints: _,
-            from: _,
+            from,
             projection,
             selection,
             group_by,
@@ -123,7 +128,7 @@ impl<'s> Shape<'s> {
             ast::GroupByExpr::Expressions(keys, modifiers) => (GroupBy::Keys(keys), modifiers),
         };
         refuse_if(!modifiers.is_empty(), "this form of GROUP BY")?;
-        Ok(Shape {
+        let shape = Shape {
             items: projection,
             filter: selection.as_ref(),
             group_by,
@@ -132,7 +137,8 @@ impl<'s> Shape<'s> {
             qualify: qualify.as_ref(),
             distinct: distinct.as_ref(),
             mode: *value_table_mode,
-        })
+        };
+        Ok((shape, from))
     }
 
     fn is_distinct(&self) -> bool {
@@ -150,12 +156,14 @@ impl Binder<'_> {
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
         let all = [SelectItem::Wildcard(Default::default())];
-        let mut shape = Shape::of(select, self.dialect.rules().has_standard_tables)?;
+        let (mut shape, from) = Shape::of(select, self.dialect.rules().has_standard_tables)?;
         if select.flavor == ast::SelectFlavor::FromFirstNoSelect {
             shape.items = &all;
         }
         let first = self.next_column();
-        let mut source = self.from(&select.from)?;
+        let has_joins = from.iter().any(|item| !item.joins.is_empty());
+        self.counts_tables |= has_joins && counts_table(select, order);
+        let mut source = self.from(from)?;
         if let GroupBy::Keys(keys) = shape.group_by
             && Sets::of(keys)?.sets.len() > 1
         {

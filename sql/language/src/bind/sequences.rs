@@ -17,8 +17,8 @@ const IDENTITY_STATE: &str = "GET_TABLE_COLUMN_IDENTITY_STATE";
 
 /// Returns the name of the function, if the expression calls one of these.
 pub(crate) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
-    let ast::Expr::Function(ast::Function { name, .. }) = expr else { return None };
-    let [part] = &name.0[..] else { return None };
+    let ast::Expr::Function(call) = expr else { return None };
+    let [part] = &call.name.0[..] else { return None };
     let name = &part.as_ident()?.value;
     [NEXT_VALUE, SEQUENCE_STATE, IDENTITY_STATE]
         .into_iter()
@@ -62,7 +62,8 @@ impl Binder<'_> {
 
 /// The only argument of a call, if it is a string literal.
 fn column_of(call: &ast::Expr) -> Option<&str> {
-    if let ast::Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) = call
+    if let ast::Expr::Function(call) = call
+        && let FunctionArguments::List(list) = &call.args
         && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Value(literal)))] =
             &list.args[..]
         && let ast::Value::SingleQuotedString(column) = &literal.value

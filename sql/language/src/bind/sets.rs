@@ -21,11 +21,11 @@ impl Binder<'_> {
     /// Binds a chain of operations that have one operator and one quantifier.
     pub(super) fn set_operation(
         &mut self,
-        mut body: &SetExpr,
+        [mut body, last]: [&SetExpr; 2],
         operator: SetOperator,
         quantifier: SetQuantifier,
     ) -> Result<Relation> {
-        let mut bodies = Vec::new();
+        let mut bodies = vec![last];
         while let SetExpr::SetOperation { left, op, set_quantifier, right } = body
             && (*op, *set_quantifier) == (operator, quantifier)
         {

@@ -89,11 +89,6 @@ impl Binder<'_> {
         declared(self.environment, view).map_or(Ok(()), |(_, uses, _)| view.check_found(&uses))
     }
 
-    /// Refuses a clause that earlier releases have ignored. Stored texts may still have it.
-    pub(crate) fn refuse_new(&self, is_used: bool, feature: &str) -> Result<()> {
-        super::refuse_if(is_used && self.expanded.is_empty(), feature)
-    }
-
     /// The recorder, while the binder is in the outermost text.
     fn recording(&mut self) -> Option<&mut Recorder> {
         self.recorder.as_deref_mut().filter(|_| self.expanded.len() == 1)

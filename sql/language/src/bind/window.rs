@@ -3,7 +3,7 @@
 
 use super::aggregate::Written;
 use super::scope::Named;
-use super::{Binder, not_allowed};
+use super::{Binder, not_allowed, refuse_if};
 use engine::tree::{Col, Expr, Rel, Window, WindowCall, WindowFunction};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
@@ -167,7 +167,7 @@ impl Binder<'_> {
         }
         let builtin = WindowFunction::NAMED.iter().find(|(known, _)| known == name);
         let is_unsorted = builtin.is_some() || self.environment.postgres.is_some();
-        self.refuse_new(is_unsorted && !written.within_group.is_empty(), "WITHIN GROUP with OVER")?;
+        refuse_if(is_unsorted && !written.within_group.is_empty(), "WITHIN GROUP with OVER")?;
         let (function, mut arguments, data_type, skips_null) = match builtin {
             Some((_, function)) => {
                 let (arguments, data_type) =

@@ -18,7 +18,7 @@ use super::restate::qualified;
 use super::texts::with_schema;
 use super::{PUBLIC, find, full_name, object, relation};
 use super::{enum_type, sequence, sequence_named};
-use crate::postgres::parse::{Ddl, ObjectClass};
+use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
 use scalar::Zone;
@@ -340,9 +340,10 @@ impl Planner<'_> {
                         .error(format!("\"{name}\" is another kind of relation")));
                 }
                 for clause in alterations {
-                    match self.catalog.find(&name) {
-                        Some(table) => self.alter(table, clause)?,
-                        None => self.alter_object(&name, clause)?,
+                    match (clause, self.catalog.find(&name)) {
+                        (Alteration::Owner(owner), _) => self.check_owner(&name, &owner)?,
+                        (clause, Some(table)) => self.alter(table, clause)?,
+                        (clause, None) => self.alter_object(&name, clause)?,
                     }
                 }
             }
@@ -629,7 +630,7 @@ impl Planner<'_> {
             ObjectClass::Index if catalog.objects.find(&name).is_some() => {
                 Change::DropObject { what: ElementKind::VectorIndex, name, if_exists: false }
             }
-            ObjectClass::Index => Change::DropIndex { name, if_exists: false },
+            ObjectClass::Index => Change::DropIndex { name, if_exists: false, kind: None },
             ObjectClass::View => {
                 Change::DropObject { what: ElementKind::View, name, if_exists: false }
             }

@@ -13,6 +13,15 @@ pub fn is_aggregate(expr: &Expr) -> bool {
             .is_some_and(|declaration| !declaration.aggregate.is_empty())
 }
 
+/// The names of other databases that GoogleSQL's binder replaces by a call of an aggregate function.
+const SYNONYMS: [&str; 3] = ["ARG_MAX", "ARG_MIN", "COUNT_IF"];
+
+/// Whether an expression is a call in GoogleSQL that may have clauses, such as `DISTINCT`.
+pub(crate) fn takes_clauses(expr: &Expr) -> bool {
+    let Expr::Function(call) = expr else { return false };
+    is_aggregate(expr) || SYNONYMS.contains(&&call.name.to_string().to_ascii_uppercase()[..])
+}
+
 /// Whether a part of a query calls an aggregate function without `OVER`, outside of subqueries.
 pub(crate) fn has_aggregate(part: &dyn Node) -> bool {
     walk::visit(part, &mut Aggregates::default()).is_break()

@@ -3,15 +3,18 @@
 
 pub mod aggregates;
 mod ast;
+pub(crate) mod calls;
 pub(crate) mod chains;
 pub mod conflict;
 pub mod dml;
 pub(crate) mod lock_clause;
+pub(crate) mod no_effect;
 pub mod operator;
 pub mod pending;
 pub mod placement;
 pub mod session;
 pub mod split;
+pub mod stored;
 pub mod user;
 pub mod walk;
 

@@ -74,7 +74,7 @@ macro_rules! nodes {
 
 nodes!(Expr, Option<Expr>, Vec<Expr>, Vec<Vec<Expr>>, Function);
 nodes!(SelectItem, Vec<SelectItem>, Option<Vec<SelectItem>>);
-nodes!(Query, Box<Query>, SetExpr, Box<SetExpr>, With, Option<With>);
+nodes!(Query, Box<Query>, Select, SetExpr, Box<SetExpr>, With, Option<With>);
 nodes!(TableFactor, Vec<TableWithJoins>);
 
 /// Calls a visitor, and keeps the value with which it breaks.

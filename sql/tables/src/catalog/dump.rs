@@ -6,7 +6,8 @@
 //! deletion policies follow the foreign keys, so that a policy cannot delete a row that other rows
 //! refer to.
 
-use super::{Catalog, Object, Statements, Table};
+use super::stored::meaning::Conversion;
+use super::{Catalog, Dialect, Object, Statements, Table};
 use crate::catalog::formula::Formulas;
 use crate::error::{Error, ErrorKind, Result};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,12 +55,20 @@ impl Dump {
                 Err(error) => drop(unbound.insert(object.id, error)),
             }
         }
+        let conversion =
+            (proven.dialect == Dialect::GoogleSql).then_some(Conversion::Declarable(binder));
+        if let Some(conversion) = conversion {
+            objects.iter_mut().for_each(|object| conversion.object(object));
+        }
         let mut texts =
             Vec::from_iter(objects.iter_mut().filter(|text| unbound.contains_key(&text.id)));
         find_calls(&mut texts, &proven, binder);
         // A foreign key would create its index under another name than the one that a hint has.
         let tables = proven.tables().map(|table| {
             let mut table = table.definition().clone();
+            if let Some(conversion) = conversion {
+                conversion.table(&mut table);
+            }
             table
                 .indexes
                 .iter_mut()

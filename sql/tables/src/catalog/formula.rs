@@ -37,6 +37,11 @@ pub trait Formulas: Send + Sync {
         Vec::new()
     }
 
+    /// A stored text in GoogleSQL as a statement must write it, if that differs.
+    fn declarable(&self, _stored: &str) -> Option<String> {
+        None
+    }
+
     /// The full names of the protocol buffer fields that an expression reads, and of the types that
     /// it converts from or to text.
     fn proto_names(&self, _columns: &[Column], _text: Text<'_>) -> Vec<String> {

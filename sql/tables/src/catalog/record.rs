@@ -95,7 +95,7 @@ impl Record {
         serde_json::to_vec(&stored).expect("a record has text keys only")
     }
 
-    fn converted(mut self, conversion: fn(Dialect) -> Conversion) -> Record {
+    fn converted(mut self, conversion: fn(Dialect) -> Conversion<'static>) -> Record {
         for table in self.before.iter_mut().chain(&mut self.after) {
             conversion(table.dialect()).table(table);
         }

@@ -139,7 +139,7 @@ impl Head {
         serde_json::to_vec(&stored).expect("a head has text keys only")
     }
 
-    fn converted(mut self, conversion: Conversion) -> Head {
+    fn converted(mut self, conversion: Conversion<'_>) -> Head {
         for object in self.former.iter_mut().flat_map(|former| &mut former.objects) {
             conversion.object(object);
         }

@@ -102,7 +102,7 @@ impl From<(String, String)> for Restatement {
     }
 }
 
-impl Conversion {
+impl Conversion<'_> {
     /// Only the changes that existed when a spelling got a new meaning need an arm here.
     pub(crate) fn change(self, change: &mut Change) {
         match change {

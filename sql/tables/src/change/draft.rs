@@ -179,12 +179,14 @@ impl<'c> Draft<'c> {
                 self.with_clauses(change, &statement.table, |draft| draft.create_index(statement))
             }
             Change::AlterIndex(statement) => self.alter_index(statement),
-            Change::DropIndex { name, .. }
-                if self.object(name).is_some_and(|of| of.vector_index().is_some()) =>
-            {
-                self.drop_object(ElementKind::VectorIndex, name, false)
+            Change::DropIndex { name, if_exists, kind } => {
+                kind.map_or(Ok(()), |kind| self.check_kind_of_index(name, kind))?;
+                if self.object(name).is_some_and(|of| of.vector_index().is_some()) {
+                    self.drop_object(ElementKind::VectorIndex, name, false)
+                } else {
+                    self.drop_index(name, *if_exists)
+                }
             }
-            Change::DropIndex { name, if_exists } => self.drop_index(name, *if_exists),
             Change::CreateObject(statement) => self.create_object(statement),
             Change::AlterSequence { name, if_exists: true, .. }
                 if self.named_sequence(name).is_err() =>

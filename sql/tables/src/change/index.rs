@@ -204,6 +204,23 @@ impl Draft<'_> {
         }
     }
 
+    /// Refuses an index of another kind than a statement names.
+    pub(super) fn check_kind_of_index(&self, name: &str, kind: super::IndexKind) -> Result<()> {
+        use super::IndexKind::{Search, Vector};
+        let mut indexes = self.table_of_index(name).into_iter().flat_map(|table| &table.indexes);
+        let found = match indexes.find(|index| index.is_written() && index.is_named(name)) {
+            Some(index) if index.search.is_some() => Some(Search),
+            Some(index) => index.vectors.as_ref().map(|_| Vector),
+            None if self.object(name).is_some_and(|of| of.vector_index().is_some()) => Some(Vector),
+            None => return Ok(()),
+        };
+        if found == Some(kind) {
+            return Ok(());
+        }
+        let word = if kind == Search { "search" } else { "vector" };
+        Err(Error::schema(format!("`{name}` is not a {word} index")))
+    }
+
     pub(super) fn drop_index(&mut self, name: &str, if_exists: bool) -> Result<()> {
         let Some(table) = self.table_of_index(name) else {
             if if_exists {

@@ -51,8 +51,8 @@ pub use postgres::default_name;
 pub use role::ROLES_MAX;
 pub use statement::{
     AlterIndex, BundleChange, Change, Clauses, ColumnDefinition, CreateIndex, CreateObject,
-    CreateTable, Element, Expression, GrantOrRevoke, Granted, Like, NewCheck, NewForeignKey,
-    NewObject, NewOptions, NewSearchIndex, NewUnique, Skip, TableChange, Watched,
+    CreateTable, Element, Expression, GrantOrRevoke, Granted, IndexKind, Like, NewCheck,
+    NewForeignKey, NewObject, NewOptions, NewSearchIndex, NewUnique, Skip, TableChange, Watched,
 };
 pub use table::{
     BYTES_MAX, COLUMNS_MAX, DEPTH_MAX, KEY_PARTS_MAX, NAME_CHARS_MAX, STRING_CHARS_MAX, TABLES_MAX,

@@ -16,6 +16,13 @@ use crate::error::{Error, Result};
 use crate::value::{Declared, Precision, Type, type_text};
 use serde::{Deserialize, Serialize};
 
+/// The word before `INDEX`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexKind {
+    Search,
+    Vector,
+}
+
 /// A schema change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
@@ -48,6 +55,9 @@ pub enum Change {
         name: String,
         /// Whether the statement has `IF EXISTS`.
         if_exists: bool,
+        /// The kind that the statement names. A batch is checked before it is stored.
+        #[serde(skip)]
+        kind: Option<IndexKind>,
     },
     /// `CREATE VIEW`, `CREATE SEQUENCE`, `CREATE SCHEMA`.
     CreateObject(CreateObject),

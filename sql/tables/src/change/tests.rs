@@ -121,7 +121,7 @@ fn an_index_lives_through_its_phases() {
     };
     assert_eq!(advance(&mut schema, Phase::Building, Some(Phase::Public)), Ok(true));
     assert_eq!(phase(&schema), Some(Phase::Public));
-    let drop = Change::DropIndex { name: "BYC".into(), if_exists: false };
+    let drop = Change::DropIndex { name: "BYC".into(), if_exists: false, kind: None };
     assert_eq!(schema.change(std::slice::from_ref(&drop)), Ok(false));
     assert_eq!(phase(&schema), Some(Phase::Leaving));
     assert_eq!(schema.refusal(drop), "index `BYC` does not exist");

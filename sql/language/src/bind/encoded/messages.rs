@@ -81,8 +81,9 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let inner = field.type_name().trim_start_matches('.');
         let is_repeated = field.label() == Label::Repeated;
-        if let (ast::Expr::Struct { values, .. }, Kind::Message, false) =
+        if let (ast::Expr::Struct { values, fields }, Kind::Message, false) =
             (value, field.r#type(), is_repeated)
+            && fields.is_empty()
         {
             let empty = Expr::literal(&b""[..], Type::Bytes);
             return self.with_fields(empty, inner, &Vec::from_iter(values), false);

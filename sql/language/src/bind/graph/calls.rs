@@ -99,7 +99,7 @@ impl Binder<'_> {
         if !is_known {
             return Ok(None);
         }
-        let arguments = positional(call).filter(|_| call.filter.is_none());
+        let arguments = positional(call);
         let arguments = arguments
             .ok_or_else(|| Error::type_error(format!("{name} takes only plain arguments")))?;
         match (name, &arguments[..]) {

@@ -32,8 +32,8 @@ pub(crate) use calls::joined_paths;
 pub use element::Element;
 pub(crate) use element::{columns_of, properties, property};
 
+use super::Binder;
 use super::from::{Source, name_of};
-use super::{Binder, refusal};
 use crate::googlesql::parse::graph::{self, ast::Query};
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind};
@@ -106,18 +106,11 @@ impl<'b> Binder<'b> {
     /// Binds a table of `FROM`, if it is a graph query.
     pub(crate) fn graph_table(&mut self, factor: &TableFactor) -> Result<Option<Source>> {
         let Some((outline, arguments)) = graph::call_of(factor) else { return Ok(None) };
-        let TableFactor::Table {
-            alias,
-            sample,
-            version: None,
-            with_ordinality: false,
-            with_hints,
-            ..
-        } = factor
+        let Some(super::from::NamedTable { alias, sample, .. }) =
+            super::from::NamedTable::of(factor)?
         else {
-            return Err(refusal("this clause after GRAPH_TABLE"));
+            return Ok(None);
         };
-        super::refuse_if(!with_hints.is_empty(), "WITH (…) after a table")?;
         let query = graph::query(outline, arguments)?;
         let mut source = self.in_its_graph(&query)?;
         source.rename_table(name_of(alias).unwrap_or_default());

@@ -29,21 +29,19 @@ impl Binder<'_> {
         source: Source,
         all: &[ast::Assignment],
     ) -> Result<Source> {
-        let mut targets = Vec::new();
-        for ast::Assignment { target, .. } in all {
+        let (mut targets, mut items) = (Vec::new(), Vec::new());
+        for ast::Assignment { target, value } in all {
             let name = match target {
                 AssignmentTarget::ColumnName(name) if name.0.len() == 1 => name.0[0].as_ident(),
                 _ => None,
             };
-            targets.push(name.ok_or_else(|| needs_names("SET"))?);
+            let name = name.ok_or_else(|| needs_names("SET"))?;
+            targets.push(name);
+            items.push(SelectItem::ExprWithAlias { expr: value.clone(), alias: name.clone() });
         }
-        let item = |(name, set): (&&Ident, &ast::Assignment)| SelectItem::ExprWithAlias {
-            expr: set.value.clone(),
-            alias: (*name).clone(),
-        };
         let places = self.places(&source, &targets)?;
         let count = source.names.len();
-        let mut source = self.extend(source, &Vec::from_iter(targets.iter().zip(all).map(item)))?;
+        let mut source = self.extend(source, &items)?;
         let values = source.names.split_off(count);
         Ok(replace(source, places.into_iter().zip(values).collect()))
     }

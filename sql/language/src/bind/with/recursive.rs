@@ -90,18 +90,33 @@ impl Binder<'_> {
 
 /// The inputs of a query's outermost `UNION`, and whether it drops repeated rows.
 fn branches(query: &ast::Query) -> Result<(Vec<&SetExpr>, bool)> {
-    let has_clauses = query.with.is_some()
-        || query.order_by.is_some()
-        || query.limit_clause.is_some()
-        || query.fetch.is_some()
-        || !query.locks.is_empty()
-        || !query.pipe_operators.is_empty();
+    let ast::Query {
+        with,
+        body,
+        order_by,
+        limit_clause,
+        fetch,
+        locks,
+        for_clause,
+        settings,
+        format_clause,
+        pipe_operators,
+    } = query;
+    let has_clauses = with.is_some()
+        || order_by.is_some()
+        || limit_clause.is_some()
+        || fetch.is_some()
+        || !locks.is_empty()
+        || for_clause.is_some()
+        || settings.is_some()
+        || format_clause.is_some()
+        || !pipe_operators.is_empty();
     refuse_if(has_clauses, "a clause around the UNION of a recursive query")
         .map_err(|error| error.with_hint("move it to the query that uses the rows"))?;
-    if let SetExpr::Query(inner) = &*query.body {
+    if let SetExpr::Query(inner) = &**body {
         return branches(inner);
     }
-    let (mut body, mut all, mut outermost) = (&*query.body, Vec::new(), None);
+    let (mut body, mut all, mut outermost) = (&**body, Vec::new(), None);
     while let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } = body
         && matches!(
             set_quantifier,

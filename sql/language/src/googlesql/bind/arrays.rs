@@ -82,7 +82,8 @@ fn slice(
 /// Takes `OFFSET(n)` or a similar form apart.
 pub(super) fn position(index: &ast::Expr) -> Option<(&'static Declaration, &ast::Expr)> {
     let ast::Expr::Function(call) = index else { return None };
-    let [position] = positional(call)?[..] else { return None };
+    let is_plain = crate::syntax::calls::clause_of(call).is_none();
+    let [position] = positional(call).filter(|_| is_plain)?[..] else { return None };
     let declaration = declarations::find(&call.name.to_string().to_ascii_uppercase())?;
     (declaration.binding == Binding::Subscript).then_some((declaration, position))
 }

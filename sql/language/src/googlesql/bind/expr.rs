@@ -7,7 +7,8 @@ use crate::bind::{Binder, Form, Operand, Output, Relation, not_allowed, sequence
 use crate::googlesql::bind::syntax;
 use crate::googlesql::legacy;
 use crate::googlesql::parse::forms;
-use crate::syntax::aggregates::is_aggregate;
+use crate::syntax::aggregates::{is_aggregate, takes_clauses};
+use crate::syntax::calls::{clause_of, refuse_clauses};
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
@@ -24,6 +25,17 @@ fn is_user(name: &str) -> bool {
 
 impl Binder<'_> {
     pub(crate) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+        // An unknown function is the more useful error, so the clauses are examined last.
+        let bound = self.by_kind(expr)?;
+        match expr {
+            ast::Expr::Function(call) if clause_of(call).is_some() && !takes_clauses(expr) => {
+                refuse_clauses(call).map(|()| bound)
+            }
+            _ => Ok(bound),
+        }
+    }
+
+    fn by_kind(&mut self, expr: &ast::Expr) -> Result<Operand> {
         use ast::Expr as E;
         if let Some(name) = sequences::function_of(expr) {
             return self.sequence_call(name, expr).map(Operand::from);
@@ -76,7 +88,7 @@ impl Binder<'_> {
                 let (value, steps) = self.start_of(expr)?;
                 syntax::access(self, value, &steps)
             }
-            E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
+            E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), span: _ }) => {
                 self.environment.parameters.bind(name, '@')
             }
             E::Subquery(query) => {
@@ -89,14 +101,16 @@ impl Binder<'_> {
             E::In { expr: value, target: InTarget::Subquery(subquery), negated, global: false } => {
                 self.once(expr, |binder| Ok(negated_if(*negated, binder.is_in(value, subquery)?)))
             }
-            E::Function(ast::Function {
-                name, args: FunctionArguments::Subquery(query), ..
-            }) if name.to_string().eq_ignore_ascii_case("ARRAY") => {
+            E::Function(call)
+                if let FunctionArguments::Subquery(query) = &call.args
+                    && call.over.is_none()
+                    && call.name.to_string().eq_ignore_ascii_case("ARRAY") =>
+            {
                 self.once(expr, |binder| binder.value_of(query, SubqueryKind::Array))
             }
             E::Function(call) if is_aggregate(expr) && call.name.0.len() == 1 => {
                 let written = Written::of(call)?;
-                let result = self.without_variables(|binder| match &call.over {
+                let result = self.without_variables(|binder| match written.over {
                     Some(window) => binder.window(&written, window),
                     None => binder.aggregate(&written),
                 });

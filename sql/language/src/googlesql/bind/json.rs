@@ -17,9 +17,6 @@ static SUBSCRIPTS: [Signature<Function>; 2] = [
     signature(&[Pattern::Json, Pattern::String], Pattern::Json, &SUBSCRIPT),
 ];
 
-/// The names that a call may give to an argument of a signature.
-const ARGUMENT_NAMES: [&str; 2] = ["wide_number_mode", "stringify_wide_numbers"];
-
 /// The functions that convert values of any type to JSON.
 #[rustfmt::skip]
 const CONVERTING: [&str; 7] = [
@@ -38,10 +35,9 @@ pub(super) fn special(
     let mut operands = Vec::new();
     for argument in &list.args {
         match argument {
-            FunctionArg::Named { name: label, arg: FunctionArgExpr::Expr(value), .. } => {
+            FunctionArg::Named { name: label, arg: FunctionArgExpr::Expr(value), operator: _ } => {
                 let value = binder.expr(value)?;
-                if options.all.is_empty() && ARGUMENT_NAMES.contains(&&*label.value.to_lowercase())
-                {
+                if super::syntax::optional_name(name) == Some(&label.value.to_lowercase()) {
                     operands.push(value);
                 } else {
                     options.set(&label.value, value)?;

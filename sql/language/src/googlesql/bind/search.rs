@@ -196,7 +196,7 @@ impl<'c> Arguments<'c> {
         for argument in &list.args {
             match argument {
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => given.plain.push(value),
-                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
+                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ } => {
                     given.named.push((name.value.to_lowercase(), value));
                 }
                 other => {

@@ -69,7 +69,7 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
         }
         ast::Expr::Trim { expr, trim_where, trim_what, trim_characters } => {
             let mut operands = bind(binder, [Some(expr), trim_what.as_ref()])?;
-            if let Some(characters) = trim_characters.iter().flatten().next() {
+            for characters in trim_characters.iter().flatten() {
                 operands.push(binder.expr(characters)?);
             }
             // The standard's syntax removes only spaces.

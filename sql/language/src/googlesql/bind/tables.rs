@@ -1,7 +1,7 @@
 //! GoogleSQL's functions in `FROM`: `UNNEST`, `generate_series`, `range` and `GRAPH_TABLE`.
 
 use crate::bind::files::READERS;
-use crate::bind::from::{Source, element_type, marked_name, name_of};
+use crate::bind::from::{NamedTable, Source, element_type, marked_name, name_of};
 use crate::bind::scope::{Level, Named};
 use crate::bind::series::{RANGE, SERIES};
 use crate::bind::{Binder, Operand, Output, Relation, refusal};
@@ -21,17 +21,16 @@ impl Binder<'_> {
         if let Some(source) = self.graph_table(factor)? {
             return Ok(source);
         }
-        match factor {
-            TableFactor::Table {
-                name,
-                alias,
-                args: Some(ast::TableFunctionArgs { args, settings: None }),
-                with_ordinality: false,
-                sample: None,
-                ..
+        let call = match factor {
+            TableFactor::Function { name, alias, args, with_ordinality: false, lateral: _ } => {
+                Some(NamedTable { name, arguments: Some(args), alias, sample: &None })
             }
-            | TableFactor::Function { name, alias, args, with_ordinality: false, .. }
-                if let Some(function) = [SERIES, RANGE]
+            _ => NamedTable::of(factor)?,
+        };
+        match factor {
+            _ if let Some(NamedTable { name, arguments: Some(args), alias, sample: None }) =
+                call
+                && let Some(function) = [SERIES, RANGE]
                     .into_iter()
                     .find(|own| marked_name(name).eq_ignore_ascii_case(own)) =>
             {
@@ -81,14 +80,19 @@ impl Binder<'_> {
         let elements = Relation { rel, outputs: vec![output], is_value: true };
         let mut source = self.source_of(elements, name_of(alias));
         let offset = Expr::column(offset, Type::Int64);
-        // `WITH ORDINALITY` adds its column only if the alias names it.
-        if has_ordinal && alias.as_ref().is_some_and(|alias| alias.columns.len() > 1) {
-            let one = Expr::literal(1, Type::Int64);
-            let ordinal =
-                signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;
-            source.names.push(Named::new(name, "ordinality", ordinal));
+        let one = Expr::literal(1, Type::Int64);
+        let ordinal = || signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None);
+        let mut ordinal = has_ordinal
+            .then(ordinal)
+            .transpose()?
+            .map(|value| Named::new(name, "ordinality", value));
+        if let Some(alias) = alias {
+            // The alias may leave out the name of the last column.
+            let listed = source.names.iter().filter(|named| named.is_listed()).count();
+            source.names.extend(ordinal.take_if(|_| alias.columns.len() > listed));
+            source.rename_columns(alias, self.dialect.rules())?;
         }
-        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
+        source.names.extend(ordinal);
         let offset = |name| Named::new("", name, offset);
         source.names.extend(offset_name.map(offset));
         Ok(source)
@@ -97,12 +101,6 @@ impl Binder<'_> {
 
 fn refused_table(factor: &TableFactor) -> Error {
     match factor {
-        TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
-            .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
-        TableFactor::Table { with_ordinality: true, .. } => {
-            refusal("WITH ORDINALITY after a table function")
-                .with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET")
-        }
         TableFactor::Table { name, args: Some(_), .. }
             if marked_name(name).eq_ignore_ascii_case("GRAPH_TABLE") =>
         {

@@ -2,8 +2,9 @@
 
 use crate::googlesql::bind::signature::unknown;
 use crate::googlesql::parse::{self, hints};
+use crate::syntax::aggregates::is_aggregate;
 use crate::syntax::walk;
-use sqlparser::ast::{Expr, Function, FunctionArguments};
+use sqlparser::ast::{BinaryOperator, Expr, Function, FunctionArguments};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use tables::Result;
@@ -93,23 +94,32 @@ const AMBIGUOUS: &[(&str, usize, &str, &str)] = &[
 /// The function has several meanings. The hint has the call in GoogleSQL.
 pub(super) fn expand(name: &str, call: &Function, arguments: &[&Expr]) -> Result<Option<Expr>> {
     let count = arguments.len();
-    let filled =
-        |meaning: &str, arguments| filled(meaning, arguments).map(|of| with_clauses(of, call));
     if let Some((.., meant, note)) = AMBIGUOUS.iter().find(|own| (own.0, own.1) == (name, count)) {
-        let meant = hints::unmarked(&filled(meant, arguments)?.to_string());
+        let meant = hints::unmarked(&with_clauses(filled(meant, arguments)?, call).to_string());
         return Err(unknown(name).with_hint(format!("write {meant}, {note}")));
     }
-    meaning(name, count).map(|meaning| filled(&meaning, arguments)).transpose()
+    let expanded = meaning(name, count).map(|meaning| filled(&meaning, arguments)).transpose()?;
+    Ok(expanded.map(|meant| if is_aggregate(&meant) { with_clauses(meant, call) } else { meant }))
 }
 
-/// Passes on `DISTINCT` and `ORDER BY`.
+/// Passes on the clauses of an aggregate function.
 fn with_clauses(mut meant: Expr, call: &Function) -> Expr {
-    if let Expr::Function(Function { args: FunctionArguments::List(to), .. }) = &mut meant
-        && let FunctionArguments::List(from) = &call.args
+    let Expr::Function(own) = &mut meant else { return meant };
+    if let (FunctionArguments::List(to), FunctionArguments::List(from)) =
+        (&mut own.args, &call.args)
     {
         to.duplicate_treatment = from.duplicate_treatment;
         to.clauses.extend(from.clauses.iter().cloned());
     }
+    own.filter = match (own.filter.take(), call.filter.clone()) {
+        (Some(left), Some(right)) => {
+            Some(Box::new(Expr::BinaryOp { left, op: BinaryOperator::And, right }))
+        }
+        (left, right) => left.or(right),
+    };
+    own.parameters = call.parameters.clone();
+    own.within_group.clone_from(&call.within_group);
+    own.null_treatment = call.null_treatment;
     meant
 }
 

@@ -19,7 +19,9 @@ pub(crate) fn without_names(expr: &ast::Expr) -> Option<ast::Expr> {
     let named = list.args.split_off(first);
     for parameter in parameters.get(first..first + named.len())? {
         list.args.push(named.iter().find_map(|of| match of {
-            FunctionArg::Named { name, arg, .. } if name.value.eq_ignore_ascii_case(parameter) => {
+            FunctionArg::Named { name, arg, operator: _ }
+                if name.value.eq_ignore_ascii_case(parameter) =>
+            {
                 Some(FunctionArg::Unnamed(arg.clone()))
             }
             _ => None,

@@ -294,8 +294,13 @@ pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
     if eat(parser, "PROTO") {
         return bundle::drop(parser);
     }
-    if ["INDEX", "SEARCH INDEX", "VECTOR INDEX"].iter().any(|words| eat_all(parser, words)) {
-        return schema::drop_index(parser);
+    let kinds = [
+        ("INDEX", None),
+        ("SEARCH INDEX", Some(tables::change::IndexKind::Search)),
+        ("VECTOR INDEX", Some(tables::change::IndexKind::Vector)),
+    ];
+    if let Some((_, kind)) = kinds.into_iter().find(|(words, _)| eat_all(parser, words)) {
+        return schema::drop_index(parser, kind);
     }
     if let Some(role) = role::create_or_drop(parser, false)? {
         return Ok(role);

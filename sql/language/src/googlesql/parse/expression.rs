@@ -6,6 +6,7 @@ use super::forms::{self, quoted_unit};
 use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use crate::syntax::aggregates::is_aggregate;
+use crate::syntax::stored::{refuse_dropped, remove_dropped};
 use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, BinaryOperator, CastKind, DataType, Expr, FunctionArg, FunctionArgExpr,
@@ -137,7 +138,9 @@ fn above(parser: &mut Parser<'_>, precedence: u8) -> Result<Expr> {
     let mut expr = parser.parse_subexpr(precedence).map_err(from_parser)?;
     crate::syntax::chains::shorten(&mut expr)?;
     paths::resolve(&mut expr);
-    check(&expr).map_err(|error| error.at(location))?;
+    check(&expr)
+        .and_then(|()| refuse_dropped(&mut expr, tables::catalog::Dialect::GoogleSql))
+        .map_err(|error| error.at(location))?;
     Ok(expr)
 }
 
@@ -309,6 +312,18 @@ pub(crate) fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Opt
     }
 }
 
+/// A stored expression or query without the clauses that a statement may not have, if it has any.
+pub fn without_dropped(stored: &str) -> Option<String> {
+    let mut enclosed = super::generated(&format!("({stored}\n)")).ok()?;
+    remove_dropped(&mut enclosed, tables::catalog::Dialect::GoogleSql)?;
+    escape(&mut enclosed);
+    match enclosed {
+        Expr::Subquery(query) => Some(query.to_string()),
+        Expr::Nested(expr) => Some(expr.to_string()),
+        _ => None,
+    }
+}
+
 /// Formats an expression so that it can be parsed again.
 fn text(mut expr: Expr) -> String {
     escape(&mut expr);
@@ -455,14 +470,15 @@ pub(super) struct StoredQuery {
 }
 
 /// Converts a view's query or a function's body to text, and collects the names that it uses.
-pub(super) fn stored(mut query: impl Node + Display) -> StoredQuery {
+pub(super) fn stored(mut query: impl Node + Display) -> Result<StoredQuery> {
+    refuse_dropped(&mut query, tables::catalog::Dialect::GoogleSql)?;
     let mut sources = Sources::default();
     let _ = walk::visit(&query, &mut sources);
     escape(&mut query);
     let Sources { tables, names, .. } = sources;
     let tables = tables.into_iter().collect();
     let names = names.into_iter().collect();
-    StoredQuery { text: query.to_string(), tables, names }
+    Ok(StoredQuery { text: query.to_string(), tables, names })
 }
 
 /// Collects the tables and names that a query uses.

@@ -64,5 +64,5 @@ fn expression(parser: &mut Parser<'_>) -> Result<StoredQuery> {
     let mut expr = parser.parse_expr().map_err(from_parser)?;
     pending::refuse_in(&expr)?;
     rewrite(&mut expr)?;
-    Ok(stored(expr))
+    stored(expr)
 }

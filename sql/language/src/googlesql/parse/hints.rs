@@ -7,6 +7,7 @@
 
 use super::position;
 use super::spelling::is_blank;
+use crate::syntax::no_effect;
 use engine::tree::{JoinHints, JoinMethod};
 use sqlparser::dialect::GenericDialect;
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
@@ -14,36 +15,6 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Whitespace, Word};
 use tables::Result;
 use tables::read::BASE_TABLE;
 use tables::{Code, Error, Position};
-
-/// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
-const IGNORED: [&str; 26] = [
-    "allow_distributed_merge",
-    "allow_timestamp_predicate_pushdown",
-    "auto_parameter",
-    "batch_mode",
-    "constant_folding",
-    "disable_inline",
-    "enable_adaptive_plans",
-    "enhance_query_timeout_ms",
-    "execution_method",
-    "factorized_mode",
-    "group_method",
-    "group_type",
-    "groupby_scan_optimization",
-    "hash_join_build_side",
-    "hash_join_execution",
-    "index_strategy",
-    "optimizer_statistics_package",
-    "optimizer_version",
-    "parameter_sensitive",
-    "pdml_max_parallelism",
-    "randomize_query_root",
-    "require_enhance_query",
-    "scan_method",
-    "seekable_key_size",
-    "use_additional_parallelism",
-    "use_unenforced_foreign_key",
-];
 
 /// The hint that lets a query name a `NULL_FILTERED` index, although its conditions do not visibly
 /// exclude NULL. Google's emulator asks for it.
@@ -277,7 +248,7 @@ impl Hints {
                 ("spanner", "allow_search_indexes_in_transaction") => {
                     hints.allows_search = text(value) == "true";
                 }
-                ("spanner", known) if !IGNORED.contains(&known) => {
+                ("spanner", known) if !no_effect::lists(no_effect::HINTS, known) => {
                     let error =
                         Error::new(Code::NotAllowed, format!("unknown hint `{}`", name.token));
                     return Err(error.at(position(name.span)));

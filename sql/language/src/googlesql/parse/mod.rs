@@ -153,6 +153,7 @@ pub fn generated(text: &str) -> Result<Expr> {
 /// Parses an expression that a schema stores.
 pub(crate) fn stored(text: &str) -> Result<Expr> {
     let mut expr = generated(text)?;
+    crate::syntax::stored::remove_dropped(&mut expr, tables::catalog::Dialect::GoogleSql);
     rewrite(&mut expr).map(|()| expr)
 }
 

@@ -85,7 +85,7 @@ fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {
     crate::syntax::pending::refuse_in(&query)?;
     crate::syntax::chains::shorten(&mut *query)?;
     paths::resolve(&mut *query);
-    let StoredQuery { mut text, tables, names } = stored(*query);
+    let StoredQuery { mut text, tables, names } = stored(*query)?;
     if let Some(columns) = columns {
         extra.note_extension("a list of columns after a view", "name each column with AS");
         let quoted = |name: &String| format!("`{}`", name.replace('\\', r"\\").replace('`', r"\`"));

@@ -11,7 +11,8 @@
 
 use super::assertion::ASSERT_ROWS;
 use super::spelling::{is, is_blank, keyword_of};
-use sqlparser::ast::PipeOperator;
+use crate::syntax::calls::clause_of;
+use sqlparser::ast::{FunctionArguments, PipeOperator};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::collections::VecDeque;
@@ -31,9 +32,15 @@ pub(crate) enum Call {
 
 impl Call {
     pub fn of(operator: &PipeOperator) -> Option<Call> {
-        let PipeOperator::Call { function, alias: _ } = operator else { return None };
+        let PipeOperator::Call { function, alias } = operator else { return None };
+        let FunctionArguments::List(list) = &function.args else { return None };
+        if clause_of(function).is_some() || alias.as_ref().is_some_and(|name| name.value != "_") {
+            return None;
+        }
         let all = [Call::Drop, Call::Distinct, Call::Struct, Call::Value, Call::Order, Call::All];
-        all.into_iter().find(|call| call.name().eq_ignore_ascii_case(&function.name.to_string()))
+        let name = function.name.to_string();
+        let found = all.into_iter().find(|call| call.name().eq_ignore_ascii_case(&name));
+        found.filter(|call| *call == Call::Drop || list.args.is_empty())
     }
 
     fn name(self) -> String {

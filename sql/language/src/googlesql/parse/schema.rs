@@ -173,11 +173,14 @@ fn not_null(parser: &mut Parser<'_>) -> Result<Vec<String>> {
     }
 }
 
-pub(super) fn drop_index(parser: &mut Parser<'_>) -> Result<Ast> {
+pub(super) fn drop_index(
+    parser: &mut Parser<'_>,
+    kind: Option<tables::change::IndexKind>,
+) -> Result<Ast> {
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
     cascades(parser);
-    Ok(Ast::Schema(SchemaCommand::Change(Change::DropIndex { name, if_exists })))
+    Ok(Ast::Schema(SchemaCommand::Change(Change::DropIndex { name, if_exists, kind })))
 }
 
 /// Parses what follows `ALTER TABLE IF EXISTS`.

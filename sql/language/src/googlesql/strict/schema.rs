@@ -79,7 +79,7 @@ impl Transition<'_> {
             Change::CreateObject(object) => self.create_object(object),
             Change::CreateGraph { name, .. } => self.create_graph(name),
             Change::DropTable { name, .. } => self.table(name).and(self.text.check_drop(name)),
-            Change::DropIndex { name, if_exists: false }
+            Change::DropIndex { name, if_exists: false, .. }
             | Change::DropObject { what: ElementKind::View, name, if_exists: false } => {
                 let index = self.before.table_of_index(name).and_then(|table| table.index(name));
                 let object = self.before.objects.find(name).map(|object| &object.name[..]);

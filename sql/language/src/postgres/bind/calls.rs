@@ -327,7 +327,7 @@ impl Binder<'_> {
         for argument in written {
             let (position, value) = match argument {
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => (all.len(), value),
-                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (
+                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ } => (
                     parameters
                         .iter()
                         .position(|(known, _)| *known == name.value)
@@ -337,7 +337,9 @@ impl Binder<'_> {
                 _ => return Err(unknown()),
             };
             all.resize(all.len().max(position + 1), None);
-            all[position] = Some(self.expr(value)?);
+            if all[position].replace(self.expr(value)?).is_some() {
+                return Err(Error::syntax(format!("an argument of {name} is given twice")));
+            }
         }
         let filled = |(position, given): (usize, Option<Operand>)| match given {
             Some(operand) => Ok(operand),
@@ -368,10 +370,7 @@ impl Binder<'_> {
                 wrong_kind("is a window function, and requires an OVER clause")
             }
             (None, FunctionArguments::List(list))
-                if call.filter.is_none()
-                    && call.within_group.is_empty()
-                    && list.clauses.is_empty()
-                    && list.duplicate_treatment.is_none() =>
+                if crate::syntax::calls::clause_of(call).is_none() =>
             {
                 match name {
                     "grouping" => self.grouping_bits(&plain, list),

@@ -12,7 +12,7 @@ use scalar::postgres::casts::Place;
 use scalar::postgres::name_of;
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{
-    self, AccessExpr, BinaryOperator, FunctionArguments, Ident, InTarget, SelectItem,
+    self, AccessExpr, BinaryOperator, CastKind, FunctionArguments, Ident, InTarget, SelectItem,
     SelectItemQualifiedWildcardKind, SetExpr, Subscript, UnaryOperator, Value,
 };
 use sqlparser::tokenizer::Span;
@@ -44,7 +44,11 @@ impl Binder<'_> {
                     .iter()
                     .try_fold(root, |value, step| self.step(value, step).map(Operand::from))
             }),
-            E::Subquery(_) | E::Exists { .. } | E::In { target: InTarget::Subquery(_), .. } => {
+            _ if matches!(
+                expr,
+                E::Subquery(_) | E::Exists { .. } | E::In { target: InTarget::Subquery(_), .. }
+            ) =>
+            {
                 self.once(expr, |binder| binder.computed(expr).map(Operand::from))
             }
             _ => self.computed(expr).map(Operand::from),
@@ -70,8 +74,14 @@ impl Binder<'_> {
             E::UnaryOp { op, expr } => {
                 self.expr(expr).and_then(|operand| self.operator(&op.to_string(), vec![operand]))
             }
-            E::Cast { expr, data_type, .. } => self.explicit_cast(expr, TypeName::of(data_type)?),
-            E::Function(ast::Function { args: FunctionArguments::Subquery(query), .. }) => {
+            E::Cast {
+                expr,
+                data_type,
+                kind: CastKind::Cast | CastKind::DoubleColon,
+                format: None,
+            } => self.explicit_cast(expr, TypeName::of(data_type)?),
+            E::Function(call) if let FunctionArguments::Subquery(query) = &call.args => {
+                crate::syntax::calls::refuse_clauses(call)?;
                 self.array_of_rows(query)
             }
             E::Function(call) => self.call(expr, call),
@@ -112,23 +122,23 @@ impl Binder<'_> {
                     self.quantified(value, "=", &E::Subquery(subquery.clone()), false)
                 })
                 .map(negated_if(*negated)),
-            E::AnyOp { left, compare_op, right, .. } | E::AllOp { left, compare_op, right } => {
-                self.expr(left).and_then(|value| {
-                    self.quantified(
-                        value,
-                        &compare_op.to_string(),
-                        right,
-                        matches!(expr, E::AllOp { .. }),
-                    )
-                })
-            }
-            E::Exists { subquery, .. } => {
-                Ok(Expr::subquery(SubqueryKind::Exists, self.subquery(subquery)?.rel, Type::Bool))
+            E::AnyOp { left, compare_op, right, is_some: _ }
+            | E::AllOp { left, compare_op, right } => self.expr(left).and_then(|value| {
+                self.quantified(
+                    value,
+                    &compare_op.to_string(),
+                    right,
+                    matches!(expr, E::AllOp { .. }),
+                )
+            }),
+            E::Exists { subquery, negated } => {
+                let rel = self.subquery(subquery)?.rel;
+                Ok(negated_if(*negated)(Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
             }
             E::Subquery(query) => self.single_column(query).map(|(rel, output)| {
                 Expr::subquery(SubqueryKind::Scalar(output.column), rel, output.data_type)
             }),
-            E::Case { operand, conditions, else_result, .. } => {
+            E::Case { operand, conditions, else_result, case_token: _, end_token: _ } => {
                 self.choice(operand.as_deref(), conditions, else_result.as_deref())
             }
             E::Array(array) if array.elem.is_empty() => {
@@ -341,7 +351,7 @@ impl Binder<'_> {
                 ))
             }
             (
-                AccessExpr::Subscript(Subscript::Slice { lower_bound, upper_bound, .. }),
+                AccessExpr::Subscript(Subscript::Slice { lower_bound, upper_bound, stride: None }),
                 Type::Array(_),
                 _,
             ) => {

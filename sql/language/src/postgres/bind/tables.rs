@@ -29,7 +29,7 @@ impl Binder<'_> {
         call: &TableFactor,
         left: [&[Named]; 2],
     ) -> Result<Source> {
-        let TableFactor::Function { name, args, with_ordinality, alias, .. } = call else {
+        let TableFactor::Function { name, args, with_ordinality, alias, lateral: _ } = call else {
             return Err(refusal("this kind of table"));
         };
         let function = function_name(name)?;
@@ -40,6 +40,7 @@ impl Binder<'_> {
                 binder.rows_of_call(function, operands, declared_row(alias)?, *with_ordinality)
             })?;
         let (mut names, mut computed, is_single) = (Vec::new(), Vec::new(), values.len() == 1);
+        let is_plain = is_single && !matches!(values[0].1.data_type, Type::Struct(_));
         for (name, value) in values {
             let columns = fields_of(&value.clone().into()).unwrap_or_else(|_| {
                 // The alias of one plain value stands for that value.
@@ -78,9 +79,19 @@ impl Binder<'_> {
                 self.column_for(named.value.expr.clone(), &named.name, &locals, &mut computed);
             named.value = Expr::column(column, named.value.expr.data_type.clone()).into();
         }
+        // The row of a function with one plain value is that value, so it is NULL with it.
+        for named in names.iter_mut().filter(|_| is_plain && !with_ordinality) {
+            named.presence = Some(named.value.expr.clone());
+        }
         rel = rel.map(computed);
         let mut source = Source { rel, names };
-        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
+        if let Some(mut alias) = alias.clone() {
+            if crate::syntax::stored::returns_record(name) {
+                // The call has used the types.
+                alias.columns.iter_mut().for_each(|column| column.data_type = None);
+            }
+            source.rename_columns(&alias, self.dialect.rules())?;
+        }
         let shadowed = source.names.iter().any(|named| !named.is_hidden && named.name == table);
         source.names.retain(|named| !(named.is_hidden && shadowed));
         Ok(source)

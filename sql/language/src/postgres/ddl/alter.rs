@@ -144,6 +144,7 @@ impl Planner<'_> {
             Alteration::UnlessColumn(name, _) if has_column(table, &name) => {
                 self.skip(table, &name, "already exists")
             }
+            Alteration::Owner(owner) => self.check_owner(table.name(), &owner)?,
             Alteration::Mention(name) if has_column(table, &name) => {}
             Alteration::Mention(name) => return Err(Error::unknown_column(table.name(), &name)),
             Alteration::UnlessColumn(_, clauses) => {

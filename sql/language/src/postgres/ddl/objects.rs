@@ -8,7 +8,7 @@ use crate::postgres::texts::{with_schema, with_types};
 use crate::postgres::{PUBLIC, enum_type, meanings, sequence};
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::object::SETTING;
-use tables::catalog::{Catalog, Column, Dialect, Table};
+use tables::catalog::{Catalog, Column, Dialect, SYSTEM_ROLES, Table};
 use tables::change::edit::{ObjectEdit, Part, SequenceOption, TableEdit};
 use tables::change::{Change, Element, Expression, Skip, TableChange};
 use tables::postgres::{SqlState, quote_ident};
@@ -126,6 +126,25 @@ impl<'p> Planner<'p> {
             self.push(Change::Edit(found.name, ObjectEdit::Sequence(self.with_owner(options)?)));
         }
         Ok(())
+    }
+
+    /// Objects have no owners. That only withholds rights, except from a view: PostgreSQL reads its tables
+    /// with the rights of its owner, and Meridian with all rights.
+    pub(super) fn check_owner(&self, name: &str, owner: &str) -> Result<()> {
+        let view = self.catalog.objects.find(name).and_then(|object| object.view());
+        let has_all_rights = view.is_some_and(|view| view.is_definer)
+            || self.class_of(name) == ObjectClass::MaterializedView;
+        let is_role = self.catalog.objects.role(owner).is_some()
+            || SYSTEM_ROLES.contains(&owner)
+            || owner.starts_with("pg_");
+        if !has_all_rights || !is_role {
+            return Ok(());
+        }
+        let message = format!("view \"{name}\" cannot run with the rights of role \"{owner}\"");
+        Err(Error::unsupported(message).with_hint(
+            "A view has all rights, or with SQL SECURITY INVOKER those of its reader. \
+             pg_dump --no-owner leaves this statement out.",
+        ))
     }
 
     /// Gives an index, a view, a sequence or a type another name or schema.

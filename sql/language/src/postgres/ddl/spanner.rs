@@ -17,6 +17,13 @@ impl Planner<'_> {
             Change::SetOptions(Element::Index(name), _) | Change::RebuildIndex(name) => {
                 *name = self.existing(name)?
             }
+            Change::DropIndex { name, if_exists, .. } => match self.existing(name) {
+                Err(_) if *if_exists => {
+                    self.plan.notices.push(format!("index \"{name}\" does not exist, skipping"));
+                    return Ok(());
+                }
+                found => *name = found?,
+            },
             Change::RenameTables(pairs) => {
                 for (name, to) in pairs {
                     // A later pair can name a table that an earlier one has made.

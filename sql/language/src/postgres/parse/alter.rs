@@ -137,7 +137,7 @@ impl Parser<'_> {
                 to: self.expect("to").and_then(|()| self.word())?,
             }
         } else if self.eat("owner to") {
-            return self.label().map(|_| Vec::new());
+            return self.label().map(|owner| vec![Alteration::Owner(owner.value)]);
         } else if self.token().kind == Kind::Word {
             return Err(self.refusal(
                 &format!("ALTER TABLE … {} {}", self.word_at(0), self.word_at(1)).to_uppercase(),
@@ -152,7 +152,7 @@ impl Parser<'_> {
     fn storage_option(&mut self) -> Result<bool> {
         let start = self.at;
         if (self.is("set (") || self.is("reset (")) && self.eat_any("set reset") {
-            self.options()?;
+            self.skip_parameters()?;
         } else if self.eat("set statistics") {
             self.integer()?;
         } else if self.eat("set storage") || self.eat("set compression") {

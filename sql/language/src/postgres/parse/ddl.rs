@@ -5,16 +5,21 @@
 
 use super::{Command, Kind, Parser, command};
 use crate::syntax::dml::Name;
-use crate::syntax::{Ast, DatabaseCommand};
+use crate::syntax::{Ast, DatabaseCommand, no_effect, stored};
+use scalar::postgres::text::read_bool;
 use sqlparser::ast::Query;
 use tables::Result;
-use tables::catalog::{OnDelete, Sequence};
+use tables::catalog::{Dialect, OnDelete, Sequence};
 use tables::change::edit::{Part, SequenceOption, TableEdit};
 use tables::change::{
     AlterIndex, Change, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
 };
 use tables::change::{Clauses, ColumnDefinition, Expression};
-use tables::change::{NewOptions, Watched};
+use tables::change::{IndexKind, NewOptions, Watched};
+use tables::postgres::SqlState;
+
+/// The functions for random UUIDs, and pgvector's type, exist without their extensions.
+const EXTENSIONS: [&str; 3] = ["pgcrypto", "uuid-ossp", "vector"];
 
 /// A change of the schema.
 #[derive(Clone)]
@@ -148,6 +153,8 @@ pub enum Alteration {
     IfExists(TableEdit),
     /// `ADD COLUMN IF NOT EXISTS`, with the constraints of that column.
     UnlessColumn(String, Vec<Alteration>),
+    /// `OWNER TO`, with the name of the new owner.
+    Owner(String),
     /// A clause without an effect, whose column must exist.
     Mention(String),
     DropConstraint {
@@ -207,7 +214,13 @@ impl Parser<'_> {
             }
             ("drop", "type") => ("DROP TYPE", self.drop(ObjectClass::Type)?),
             ("alter", "view") => {
-                ("ALTER VIEW", self.alter_object(Some(ObjectClass::View), |_, _, _| Err(feature))?)
+                let other = |parser: &mut Self, _, _| {
+                    if parser.is("set (") && parser.eat("set") {
+                        parser.skip_parameters()?;
+                    }
+                    Err(feature)
+                };
+                ("ALTER VIEW", self.alter_object(Some(ObjectClass::View), other)?)
             }
             ("alter", "schema") if self.word_at(1) == "owner" => {
                 self.facts.tag = "ALTER SCHEMA";
@@ -223,8 +236,12 @@ impl Parser<'_> {
                 return Ok(self.skip_rest());
             }
             ("drop", "extension") if self.eat("if exists") => {
+                let names = self.list(Self::word)?;
+                if self.cascades() && names.iter().any(|name| EXTENSIONS.contains(&&name[..])) {
+                    return Err(self.refusal("DROP EXTENSION with CASCADE"));
+                }
                 self.facts.tag = "DROP EXTENSION";
-                return Ok(self.skip_rest());
+                return Ok(command(Command::Nothing));
             }
             ("create", "index") => ("CREATE INDEX", self.create_index(is_unique)?),
             ("create", "view") => ("CREATE VIEW", self.create_view(or_replace, is_recursive)?),
@@ -266,7 +283,9 @@ impl Parser<'_> {
                 ("ALTER SEARCH INDEX", self.alter_object(None, Self::alter_index)?)
             }
             ("drop", "search") if self.eat("index") => {
-                ("DROP SEARCH INDEX", self.drop(ObjectClass::Index)?)
+                let (if_exists, name) = (self.eat("if exists"), self.name()?.text);
+                let kind = Some(IndexKind::Search);
+                ("DROP SEARCH INDEX", Ddl::Spanner(Change::DropIndex { name, if_exists, kind }))
             }
             (verb, "locality") if self.eat("group") => self.locality_group(verb)?,
             ("drop", "table") => ("DROP TABLE", self.drop(ObjectClass::Table)?),
@@ -326,10 +345,9 @@ impl Parser<'_> {
         Ok(Ast::Database(DatabaseCommand::Drop { name, if_exists }))
     }
 
-    /// The functions for random UUIDs, and pgvector's type, exist without their extensions.
     fn create_extension(&mut self) -> Result<Ast> {
         self.eat("if not exists");
-        if !matches!(&self.token().text[..], "uuid-ossp" | "pgcrypto" | "vector") {
+        if !EXTENSIONS.contains(&&self.token().text[..]) {
             return Err(self.refusal(&format!("the extension {}", self.token().text)));
         }
         self.facts.tag = "CREATE EXTENSION";
@@ -356,22 +374,57 @@ impl Parser<'_> {
         }
     }
 
-    /// They have no effect.
+    /// `WITH (…)` after a table, an index or a constraint.
     pub(super) fn storage_parameters(&mut self) -> Result<()> {
         self.note_foreign(self.is("with ("), "storage parameters", "leave them out");
-        (self.is("with (") && self.eat("with")).then(|| self.options()).transpose().map(drop)
+        if self.is("with (") && self.eat("with") { self.skip_parameters() } else { Ok(()) }
+    }
+
+    /// Skips a list of storage parameters, and refuses each one that could have an effect.
+    pub(super) fn skip_parameters(&mut self) -> Result<()> {
+        for (name, value) in self.options()? {
+            let is_off = value.as_deref().and_then(read_bool) == Some(false);
+            let own = name.strip_prefix("toast.").unwrap_or(&name);
+            if no_effect::lists(no_effect::STORAGE_PARAMETERS, own) || name == "oids" && is_off {
+                continue;
+            }
+            return Err(match &name[..] {
+                "security_invoker" => self.refusal("changing security_invoker").with_hint(
+                    "Write CREATE OR REPLACE VIEW name WITH (security_invoker) AS query.",
+                ),
+                "check_option" | "oids" | "security_barrier" => {
+                    self.refusal(&format!("the option {name}"))
+                }
+                _ => SqlState::InvalidParameterValue
+                    .error(format!("unrecognized parameter \"{name}\"")),
+            });
+        }
+        Ok(())
+    }
+
+    /// Parses `WITH (…)` of a new view, and returns whether the view has the rights of its reader.
+    fn view_options(&mut self) -> Result<bool> {
+        let mut is_invoker = false;
+        for (name, value) in self.clause("with", Self::options)?.unwrap_or_default() {
+            is_invoker = read_bool(value.as_deref().unwrap_or("on"))
+                .filter(|_| name == "security_invoker")
+                .ok_or_else(|| self.refusal(&format!("this option {name} of a view")))?;
+        }
+        Ok(is_invoker)
     }
 
     fn create_view(&mut self, or_replace: bool, is_recursive: bool) -> Result<Ddl> {
         let name = self.name()?;
         let (_, columns) =
             self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
-        self.refuse("with")?;
+        let is_invoker = self.view_options()?;
         let hint = "write SQL SECURITY INVOKER before AS";
         self.note_foreign(!self.is("sql security"), "a view without SQL SECURITY", hint);
         self.note_foreign(is_recursive || !columns.is_empty(), "this form of a view", "write AS");
-        let is_definer = self.eat("sql security definer") || !self.eat("sql security invoker");
-        let (_, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
+        let is_definer =
+            !is_invoker && (self.eat("sql security definer") || !self.eat("sql security invoker"));
+        let (mut tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
+        stored::refuse_dropped(&mut tree, Dialect::Postgres)?;
         self.refuse("with")?;
 
         let own = scalar::postgres::strings::quote_ident(

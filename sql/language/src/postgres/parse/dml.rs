@@ -6,6 +6,7 @@ use crate::googlesql::parse::InsertKind;
 use crate::syntax::conflict::OnConflict;
 use crate::syntax::dml::Returning;
 use crate::syntax::dml::{Delete, Insert, InsertSource, Name, Update};
+use crate::syntax::no_effect;
 use crate::syntax::{Ast, Clauses, Dml};
 use sqlparser::ast::{
     self, Expr, Ident, Query, SelectItem, SetExpr, TableAlias, TableAliasColumnDef, TableFactor,
@@ -42,11 +43,20 @@ impl Parser<'_> {
         self.eat("verbose");
         if self.is("(") && !super::is_among("select with values (", self.word_at(1)) {
             for (name, value) in self.options()? {
-                analyze |= name == "analyze"
-                    && scalar::postgres::text::read_bool(value.as_deref().unwrap_or("on"))
-                        == Some(true);
-                if name == "format" && value.as_deref() != Some("text") {
-                    return Err(self.refusal("this format of EXPLAIN"));
+                match &name[..] {
+                    "analyze" | "analyse" => {
+                        let value = value.as_deref().unwrap_or("on");
+                        analyze = scalar::postgres::text::read_bool(value)
+                            .ok_or_else(|| Error::syntax("analyze requires a Boolean value"))?;
+                    }
+                    "format" if value.as_deref() == Some("text") => {}
+                    "format" => return Err(self.refusal("this format of EXPLAIN")),
+                    _ if no_effect::lists(no_effect::EXPLAIN_OPTIONS, &name) => {}
+                    _ => {
+                        return Err(Error::syntax(format!(
+                            "unrecognized EXPLAIN option \"{name}\""
+                        )));
+                    }
                 }
             }
         }

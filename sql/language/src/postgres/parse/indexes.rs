@@ -2,6 +2,7 @@
 
 use super::{Ddl, Parser};
 use crate::syntax::dml::Name;
+use crate::syntax::no_effect;
 use sqlparser::ast::{BinaryOperator, Expr};
 use std::num::NonZeroU16;
 use tables::Result;
@@ -166,19 +167,26 @@ impl Parser<'_> {
     pub(super) fn index_part(&mut self) -> Result<((String, bool), IndexPart)> {
         let (name, expression) = self.indexed_value()?;
         self.collation()?;
-        // With the collation C, all operator classes of a type have one order.
-        let class = self
-            .token()
-            .text
-            .ends_with("_ops")
-            .then(|| self.take().text)
-            .filter(|class| class.ends_with("_pattern_ops"));
+        let class = self.operator_class()?.filter(|class| class.ends_with("_pattern_ops"));
         let descends = !self.eat("asc") && self.eat("desc");
         let has_nulls_first = self.eat("nulls first") || !self.eat("nulls last") && descends;
         Ok((
             (name, descends),
             IndexPart { expression, class, has_nulls_swapped: has_nulls_first != descends },
         ))
+    }
+
+    fn operator_class(&mut self) -> Result<Option<String>> {
+        if !self.token().text.ends_with("_ops") {
+            return Ok(None);
+        }
+        let class = self.take().text;
+        if !no_effect::lists(no_effect::OPERATOR_CLASSES, &class) {
+            return Err(SqlState::UndefinedObject.error(format!(
+                "operator class \"{class}\" does not exist for access method \"btree\""
+            )));
+        }
+        Ok(Some(class))
     }
 
     pub(super) fn alter_index(&mut self, name: Name, if_exists: bool) -> Result<Ddl> {

@@ -523,14 +523,9 @@ impl Parser<'_> {
         self.refuse("rows from")?;
         let mut name = if self.word_at(1) == "(" { vec![self.label()?] } else { self.path()? };
         if self.is("(") {
-            let ast::Function {
-                name,
-                args: FunctionArguments::List(list),
-                filter: None,
-                over: None,
-                ..
-            } = self.call(name)?
-            else {
+            let call = self.call(name)?;
+            crate::syntax::calls::refuse_clauses(&call)?;
+            let (name, FunctionArguments::List(list)) = (call.name, call.args) else {
                 return Err(self.unexpected());
             };
             let with_ordinality = self.eat("with ordinality");

@@ -4,6 +4,7 @@ mod literals;
 mod scripts;
 mod secrets;
 mod statements;
+mod stored;
 mod strict;
 mod types;
 mod walks;

@@ -13,6 +13,7 @@
 //! converts the old spellings, so neither the binder nor the printer knows of levels.
 
 use crate::Type;
+use crate::catalog::formula::Formulas;
 use crate::catalog::{Dialect, Spellings, ZoneSource};
 use std::borrow::Cow;
 use std::ops::Range;
@@ -25,24 +26,31 @@ pub const PLAIN_TYPES: [(&str, Type); 2] = [("PLAIN_DATE", Type::Date), ("PLAIN_
 
 /// Converts the texts of a database from their stored form, or to it.
 #[derive(Clone, Copy)]
-pub(crate) enum Conversion {
+pub(crate) enum Conversion<'f> {
     Decode(Dialect),
     Encode(Dialect),
+    /// For a dump: see [`Formulas::declarable`].
+    Declarable(&'f dyn Formulas),
 }
 
-impl Conversion {
+impl Conversion<'_> {
     pub(crate) fn text(self, text: &mut String) {
         *text = match self {
             Conversion::Decode(Dialect::GoogleSql) => meant(text).into_owned(),
             // 0.1.6 also marks some views, which have no zone of their own.
             Conversion::Decode(Dialect::Postgres) => ZoneSource::split(text).0,
             Conversion::Encode(Dialect::GoogleSql) if needs_mark(text) => format!("{MARK_7}{text}"),
-            Conversion::Encode(_) => return,
+            Conversion::Declarable(parser) if let Some(new) = parser.declarable(text) => new,
+            Conversion::Encode(_) | Conversion::Declarable(_) => return,
         }
     }
 
     /// An author's text has no mark. It has the meaning of the stored text that is its key.
     pub(crate) fn spellings(self, spellings: &mut Spellings) {
+        // The author's spelling of a changed text must no longer apply, so it keeps its key.
+        if let Conversion::Declarable(_) = self {
+            return;
+        }
         let is_decoded = matches!(self, Conversion::Decode(Dialect::GoogleSql));
         for (mut key, mut written) in std::mem::take(spellings) {
             if is_decoded && !key.starts_with(MARK_7) {

@@ -4,7 +4,7 @@ use super::meaning::Conversion;
 use crate::catalog::clauses::Shape;
 use crate::catalog::{Column, Definition, Function, Graph, Object, ObjectKind};
 
-impl Conversion {
+impl Conversion<'_> {
     pub(crate) fn table(self, table: &mut Definition) {
         for Column { default, on_update, generated, unchecked, .. } in &mut table.columns {
             let former = unchecked.as_mut().and_then(|rule| rule.defaults.as_mut());

@@ -12,10 +12,7 @@ use crate::syntax::aggregates::is_aggregate;
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{self, Binding};
 use scalar::{Datum, Function, Type};
-use sqlparser::ast::{
-    self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
-    FunctionArgumentList, FunctionArguments,
-};
+use sqlparser::ast::{self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Result;
 use tables::{Code, Error};
 
@@ -80,53 +77,40 @@ fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Oper
     Ok(Operand { expr, form: if name == "ERROR" { Form::Null } else { Form::Fixed } })
 }
 
-/// Returns the arguments of a call. `DISTINCT`, `ORDER BY` and the treatment of NULL mean nothing for
-/// a single row. Stored expressions may have them, so they are ignored. Other clauses are refused (B8).
+/// Returns the arguments of a call. [`Binder::any_expr`] refuses its other clauses.
 fn arguments<'c>(name: &str, call: &'c ast::Function) -> Result<&'c [FunctionArg]> {
-    use FunctionArgumentClause::{IgnoreOrRespectNulls, OrderBy};
-    let ast::Function {
-        name: _,
-        uses_odbc_syntax: _,
-        null_treatment: _,
-        within_group: _,
-        parameters,
-        args,
-        filter,
-        over,
-    } = call;
-    let clause = match args {
-        _ if *parameters != FunctionArguments::None => "a second list of arguments".to_owned(),
-        _ if filter.is_some() => "FILTER".to_owned(),
-        _ if over.is_some() => "OVER".to_owned(),
-        FunctionArguments::None => return Ok(&[]),
-        FunctionArguments::Subquery(_) => "a query without its own parentheses".to_owned(),
-        FunctionArguments::List(FunctionArgumentList { duplicate_treatment: _, args, clauses }) => {
-            match clauses.iter().find(|of| !matches!(of, IgnoreOrRespectNulls(_) | OrderBy(_))) {
-                Some(clause) => clause.to_string(),
-                None => return Ok(args),
-            }
-        }
-    };
-    Err(Error::unsupported(format!("{clause} is not supported in {name}")))
+    match &call.args {
+        FunctionArguments::None => Ok(&[]),
+        FunctionArguments::List(list) => Ok(&list.args),
+        FunctionArguments::Subquery(_) => Err(Error::unsupported(format!(
+            "a query without its own parentheses is not supported in {name}"
+        ))),
+    }
 }
 
-/// Returns the value of an argument. The optional arguments that have names come last anyway.
+/// The name of a function's last argument, if a call may give that argument by its name.
+pub(crate) fn optional_name(function: &str) -> Option<&'static str> {
+    Some(match function {
+        "FLOAT32" | "FLOAT32_ARRAY" | "FLOAT64" | "FLOAT64_ARRAY" | "PARSE_JSON" => {
+            "wide_number_mode"
+        }
+        "TO_JSON" => "stringify_wide_numbers",
+        "ZSTD_COMPRESS" => "level",
+        "ZSTD_DECOMPRESS_TO_BYTES" | "ZSTD_DECOMPRESS_TO_STRING" => "size_limit",
+        _ => return None,
+    })
+}
+
+/// Returns the value of an argument.
 fn positional<'c>(function: &str, argument: &'c FunctionArg) -> Result<&'c ast::Expr> {
-    let names: &[&str] = match function {
-        "ZSTD_COMPRESS" => &["level"],
-        "ZSTD_DECOMPRESS_TO_BYTES" | "ZSTD_DECOMPRESS_TO_STRING" => &["size_limit"],
-        _ => &["wide_number_mode", "stringify_wide_numbers"],
-    };
-    let is_optional = |name: &ast::Ident| names.contains(&&name.value.to_lowercase()[..]);
+    let is_optional =
+        |name: &ast::Ident| optional_name(function) == Some(&name.value.to_lowercase());
     match argument {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Ok(value),
-        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ }
-            if is_optional(name) =>
-        {
-            Ok(value)
-        }
-        FunctionArg::Named { name, .. } => {
-            Err(Error::type_error(format!("{function} has no optional argument `{name}`")))
+        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ } => {
+            let unknown =
+                || Error::type_error(format!("{function} has no optional argument `{name}`"));
+            is_optional(name).then_some(value).ok_or_else(unknown)
         }
         other => Err(Error::unsupported(format!("`{other}` is not supported in {function}"))),
     }
@@ -172,11 +156,7 @@ fn safe(binder: &mut Binder<'_>, name: &str, call: &ast::Function) -> Result<Ope
 /// Returns the part of an argument that is computed, and can therefore fail. A function may need
 /// the syntax of the others, such as `DAY`, `WEEK(MONDAY)` or a literal.
 fn computed(argument: &mut FunctionArg) -> Option<&mut ast::Expr> {
-    let (FunctionArg::Unnamed(FunctionArgExpr::Expr(value))
-    | FunctionArg::Named { arg: FunctionArgExpr::Expr(value), .. }) = argument
-    else {
-        return None;
-    };
+    let value = value_of(argument)?;
     let value = match value {
         ast::Expr::Interval(interval) => &mut *interval.value,
         other => other,
@@ -185,6 +165,14 @@ fn computed(argument: &mut FunctionArg) -> Option<&mut ast::Expr> {
         ast::Expr::Identifier(_) | ast::Expr::Value(_) | ast::Expr::TypedString(_) => None,
         ast::Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("WEEK") => None,
         _ => Some(value),
+    }
+}
+
+fn value_of(argument: &mut FunctionArg) -> Option<&mut ast::Expr> {
+    match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value))
+        | FunctionArg::Named { arg: FunctionArgExpr::Expr(value), .. } => Some(value),
+        _ => None,
     }
 }
 

@@ -12,6 +12,7 @@ mod quantifiers;
 mod types;
 mod variables;
 
+pub(crate) use calls::optional_name;
 pub(crate) use casts::cast;
 pub(crate) use comparisons::compare;
 pub(crate) use constructors::{access, member};

@@ -57,7 +57,8 @@ pub(super) fn bind(
 fn escaped(pattern: &mut Expr, escape: &ast::Expr) -> Result<()> {
     let escape = match escape {
         ast::Expr::Value(ast::ValueWithSpan {
-            value: Literal::SingleQuotedString(text), ..
+            value: Literal::SingleQuotedString(text),
+            span: _,
         }) if text.chars().count() <= 1 => &text[..],
         _ => return Err(Error::syntax(format!("ESCAPE needs one character, not {escape}"))),
     };

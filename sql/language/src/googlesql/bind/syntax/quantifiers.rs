@@ -37,6 +37,7 @@ pub(super) fn like(
         ast::Expr::Subquery(query) => rows_of(binder, query)?,
         ast::Expr::Function(call)
             if call.name.to_string().eq_ignore_ascii_case("UNNEST")
+                && crate::syntax::calls::clause_of(call).is_none()
                 && let Some([array]) = positional(call).as_deref() =>
         {
             elements_of(binder, array, &value)?

@@ -60,14 +60,14 @@ pub(super) fn special(
 /// Binds `EXTRACT`, `INTERVAL` and `AT TIME ZONE`.
 pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
     Ok(Operand::from(match expr {
-        ast::Expr::Extract { field: DateTimeField::Custom(part), expr, .. } => {
+        ast::Expr::Extract { field: DateTimeField::Custom(part), expr, syntax: _ } => {
             let part = ast::Expr::value(ast::Value::SingleQuotedString(part.value.clone()));
             return super::syntax::bind(
                 binder,
                 &forms::call("DATE_PART", vec![part, (**expr).clone()]),
             );
         }
-        ast::Expr::Extract { field, expr, .. } => {
+        ast::Expr::Extract { field, expr, syntax: _ } => {
             extract(field, crate::googlesql::legacy::dated(binder.expr(expr)?))?
         }
         ast::Expr::Interval(interval) => intervals::literal(binder, interval)?,
