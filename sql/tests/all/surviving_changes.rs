@@ -62,6 +62,15 @@ async fn a_change_aborts_the_users_of_what_it_changes() {
 }
 
 #[tokio::test]
+async fn a_change_that_was_undone_has_used_the_tables_that_refer_to_its_own() {
+    let change =
+        "CREATE TABLE later (id INT64, FOREIGN KEY (id) REFERENCES other (id)) PRIMARY KEY (id)";
+    assert!(commits("BEGIN", "SELECT n FROM other", change, "").await);
+    let undone = "SAVEPOINT s; DELETE FROM other WHERE id = 1; ROLLBACK TO s";
+    assert!(!commits("BEGIN", undone, change, "").await);
+}
+
+#[tokio::test]
 async fn a_transaction_needs_only_the_rights_that_it_had() {
     let begin = "SET ROLE clerk; BEGIN";
     for (change, survives) in [

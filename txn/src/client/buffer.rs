@@ -442,6 +442,7 @@ impl ReadWrite {
     /// Discards the writes buffered since the savepoint. Locks are kept.
     pub fn rollback_to(&self, savepoint: Savepoint) {
         let mut state = self.shared.state.lock();
+        state.uses.note_undone();
         state.notes.roll_back(savepoint.0);
         state.buffer.roll_back(savepoint.0);
     }

@@ -11,12 +11,18 @@ pub(super) struct Uses {
     touched: BTreeSet<u32>,
     /// The ids of the tables and objects that its statements rely on (G31).
     relied_on: BTreeSet<u32>,
+    /// Whether the attempt has returned to a savepoint.
+    has_undone: bool,
 }
 
 impl Uses {
     /// Notes the table of a key.
     pub fn touch(&mut self, key: &[u8]) {
         self.touched.extend(table_id(key));
+    }
+
+    pub fn note_undone(&mut self) {
+        self.has_undone = true;
     }
 
     /// Whether the table of a key may have been touched.
@@ -43,6 +49,11 @@ impl ReadWrite {
     /// Whether the attempt has locked or written keys of a root table with such a key id.
     pub fn has_touched(&self, is_meant: impl Fn(&u32) -> bool) -> bool {
         self.shared.state.lock().uses.touched.iter().any(is_meant)
+    }
+
+    /// Whether the attempt has returned to a savepoint, and so may have written more than it holds.
+    pub fn has_undone(&self) -> bool {
+        self.shared.state.lock().uses.has_undone
     }
 
     /// Whether the attempt may have written a key of this range, which lies in one root table.

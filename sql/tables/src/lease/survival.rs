@@ -75,8 +75,9 @@ impl Attempt<'_> {
             && !txn.has_touched(|id| (newest + 1..TEMPORARY_IDS.start).contains(id))
     }
 
+    /// A change that was undone has still told its client whether the rules of tied tables allow it.
     fn has_written(&self, table: &Table) -> bool {
-        self.txn.has_written_in(&table.range())
+        self.txn.has_written_in(&table.range()) || self.txn.has_undone() && self.has_read(table)
     }
 
     fn has_read(&self, table: &Table) -> bool {
