@@ -29,6 +29,8 @@ use std::time::Duration;
 /// The rows of `plots`.
 pub const PLOTS: u8 = 24;
 pub const PLOTS_TABLE: &str = "CREATE TABLE plots (id bigint PRIMARY KEY, n bigint)";
+/// The default retention, less a minute for the audit.
+const RETENTION_US: u64 = 59 * 60_000_000;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 const SIMPLE: Manners = Manners { is_extended: false, copies: false };
 const COUNT: &str = "SELECT COUNT(*) FROM loads";
@@ -268,6 +270,11 @@ impl Cast<'_> {
 
     /// A copy has the loads that the database had at its timestamp.
     pub async fn audit_loads_of(&self, copy: &Arc<Database>, at: u64) -> Result<(), Violation> {
+        // Cluster time follows wall clocks that step together, and can so leave the retention behind.
+        let now = self.database.client().now().map(|now| now.latest().micros());
+        if now.is_ok_and(|now| now > at + RETENTION_US) {
+            return Ok(());
+        }
         let (copied, then) =
             (self.batches(copy, None).await?, self.batches(&self.database, Some(at)).await?);
         let text = format!("a copy as of {at} µs has the loads {copied:?} instead of {then:?}");
