@@ -16,6 +16,10 @@ pub(super) fn check(catalog: &Catalog, has_placements: bool) -> Result<()> {
         ("search indexes", table(|of| of.indexes.iter().any(|index| index.search.is_some()))),
         ("vector indexes", catalog.vector_indexes().next().is_some()),
         ("change streams", object(|kind| matches!(kind, ObjectKind::ChangeStream(_)))),
+        (
+            "SQL SECURITY INVOKER",
+            object(|kind| matches!(kind, ObjectKind::View(view) if !view.is_definer)),
+        ),
         ("HIDDEN", column(|of| of.hidden && !of.is_internal())),
         ("ON UPDATE", column(|of| of.on_update.is_some())),
     ];

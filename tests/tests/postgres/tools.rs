@@ -125,6 +125,8 @@ fn pg_dump_is_refused_if_it_would_omit_something() {
     assert_eq!(refusal(), None);
     emulator.wire().rows("CREATE TABLE c (id bigint PRIMARY KEY) INTERLEAVE IN PARENT p");
     assert!(refusal().is_some_and(|text| text.contains("interleaving")));
+    emulator.wire().rows("CREATE VIEW v SQL SECURITY INVOKER AS SELECT id FROM p");
+    assert!(refusal().is_some_and(|text| text.contains("SQL SECURITY INVOKER")));
 }
 
 #[test]

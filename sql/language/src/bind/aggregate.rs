@@ -204,9 +204,14 @@ impl Binder<'_> {
     fn presence_of(&mut self, table: &ast::ObjectName) -> Result<Option<Expr>> {
         let parts =
             self.parts_of(&ast::SelectItemQualifiedWildcardKind::ObjectName(table.clone()))?;
-        if !parts.is_empty() && parts.iter().all(|named| named.table.is_empty()) {
-            // They are the fields of a STRUCT, or the properties of a node or an edge.
-            let path = Vec::from_iter(table.0.iter().filter_map(|part| part.as_ident().cloned()));
+        let path = Vec::from_iter(table.0.iter().filter_map(|part| part.as_ident().cloned()));
+        let is_row = |named: &Named| {
+            named.is_row && matches!(&path[..], [name] if named.has_name(&name.value))
+        };
+        // The name can stand for one value: an element of an array, a STRUCT, a node or an edge.
+        if self.level().columns.iter().any(is_row)
+            || !parts.is_empty() && parts.iter().all(|named| named.table.is_empty())
+        {
             return Ok(Some(self.path(&path)?.expr));
         }
         let presence = parts.iter().find_map(|named| named.presence.clone());

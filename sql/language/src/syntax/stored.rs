@@ -6,8 +6,8 @@ use super::calls::clause_of;
 use super::walk::{self, Node};
 use engine::tree::WindowFunction;
 use sqlparser::ast::{
-    Expr, Function, FunctionArgumentClause, FunctionArguments, ObjectName, Query, TableFactor,
-    VisitorMut,
+    Expr, Function, FunctionArgumentClause, FunctionArguments, ObjectName, Query, TableAlias,
+    TableFactor, VisitorMut,
 };
 use std::ops::ControlFlow;
 use tables::catalog::Dialect;
@@ -52,6 +52,14 @@ impl Remover {
         self.first.get_or_insert_with(|| clause.to_owned());
     }
 
+    fn alias(&mut self, alias: &mut TableAlias) {
+        for column in &mut alias.columns {
+            if column.data_type.take().is_some() {
+                self.note("a type in the columns of an alias");
+            }
+        }
+    }
+
     fn scalar_call(&mut self, call: &mut Function) {
         use FunctionArgumentClause::{IgnoreOrRespectNulls, OrderBy};
         let Some(clause) = clause_of(call) else { return };
@@ -84,6 +92,9 @@ impl VisitorMut for Remover {
         if let Some(clause) = query.for_clause.take() {
             self.note(&clause.to_string());
         }
+        for definition in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+            self.alias(&mut definition.alias);
+        }
         ControlFlow::Continue(())
     }
 
@@ -111,10 +122,8 @@ impl VisitorMut for Remover {
             | Unpivot { alias, .. } => alias,
             _ => &mut None,
         };
-        for column in alias.iter_mut().flat_map(|alias| &mut alias.columns) {
-            if column.data_type.take().is_some() {
-                self.note("a type in the columns of an alias");
-            }
+        if let Some(alias) = alias {
+            self.alias(alias);
         }
         ControlFlow::Continue(())
     }

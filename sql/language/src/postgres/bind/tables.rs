@@ -79,7 +79,7 @@ impl Binder<'_> {
                 self.column_for(named.value.expr.clone(), &named.name, &locals, &mut computed);
             named.value = Expr::column(column, named.value.expr.data_type.clone()).into();
         }
-        // The row of a function with one plain value is that value, so it is NULL with it.
+        // The row of a function with one plain value is NULL with that value.
         for named in names.iter_mut().filter(|_| is_plain && !with_ordinality) {
             named.presence = Some(named.value.expr.clone());
         }

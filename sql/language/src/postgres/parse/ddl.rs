@@ -21,6 +21,9 @@ use tables::postgres::SqlState;
 /// The functions for random UUIDs, and pgvector's type, exist without their extensions.
 const EXTENSIONS: [&str; 3] = ["pgcrypto", "uuid-ossp", "vector"];
 
+/// Unlike `security_invoker`, that clause gives way to an enclosing view with all rights.
+const INVOKER_HINT: &str = "For the rights of its reader, write CREATE OR REPLACE VIEW name SQL SECURITY INVOKER AS query.";
+
 /// A change of the schema.
 #[derive(Clone)]
 pub enum Ddl {
@@ -389,9 +392,9 @@ impl Parser<'_> {
                 continue;
             }
             return Err(match &name[..] {
-                "security_invoker" => self.refusal("changing security_invoker").with_hint(
-                    "Write CREATE OR REPLACE VIEW name WITH (security_invoker) AS query.",
-                ),
+                "security_invoker" => {
+                    self.refusal("the option security_invoker").with_hint(INVOKER_HINT)
+                }
                 "check_option" | "oids" | "security_barrier" => {
                     self.refusal(&format!("the option {name}"))
                 }
@@ -402,27 +405,15 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Parses `WITH (…)` of a new view, and returns whether the view has the rights of its reader.
-    fn view_options(&mut self) -> Result<bool> {
-        let mut is_invoker = false;
-        for (name, value) in self.clause("with", Self::options)?.unwrap_or_default() {
-            is_invoker = read_bool(value.as_deref().unwrap_or("on"))
-                .filter(|_| name == "security_invoker")
-                .ok_or_else(|| self.refusal(&format!("this option {name} of a view")))?;
-        }
-        Ok(is_invoker)
-    }
-
     fn create_view(&mut self, or_replace: bool, is_recursive: bool) -> Result<Ddl> {
         let name = self.name()?;
         let (_, columns) =
             self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
-        let is_invoker = self.view_options()?;
+        self.refuse("with").map_err(|error| error.with_hint(INVOKER_HINT))?;
         let hint = "write SQL SECURITY INVOKER before AS";
         self.note_foreign(!self.is("sql security"), "a view without SQL SECURITY", hint);
         self.note_foreign(is_recursive || !columns.is_empty(), "this form of a view", "write AS");
-        let is_definer =
-            !is_invoker && (self.eat("sql security definer") || !self.eat("sql security invoker"));
+        let is_definer = self.eat("sql security definer") || !self.eat("sql security invoker");
         let (mut tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
         stored::refuse_dropped(&mut tree, Dialect::Postgres)?;
         self.refuse("with")?;
