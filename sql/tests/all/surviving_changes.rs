@@ -6,6 +6,8 @@ const SCHEMA: &str = "
     ALTER DATABASE SET OPTIONS (snapshot_isolation = true);
     CREATE TABLE own (id INT64, n INT64) PRIMARY KEY (id);
     CREATE TABLE other (id INT64, n INT64) PRIMARY KEY (id);
+    CREATE TABLE child (id INT64, n INT64) PRIMARY KEY (id, n),
+        INTERLEAVE IN PARENT other ON DELETE CASCADE;
     CREATE TABLE empty (id INT64) PRIMARY KEY (id);
     CREATE VIEW constant SQL SECURITY INVOKER AS SELECT 1 AS n;
     CREATE FUNCTION twice(n INT64) RETURNS INT64 AS (2 * n);
@@ -68,6 +70,21 @@ async fn a_change_that_was_undone_has_used_the_tables_that_refer_to_its_own() {
     assert!(commits("BEGIN", "SELECT n FROM other", change, "").await);
     let undone = "SAVEPOINT s; DELETE FROM other WHERE id = 1; ROLLBACK TO s";
     assert!(!commits("BEGIN", undone, change, "").await);
+    assert!(!commits("BEGIN", undone, "ALTER TABLE child SET ON DELETE NO ACTION", "").await);
+    assert!(commits("BEGIN", undone, "DROP TABLE empty", "").await);
+}
+
+#[tokio::test]
+async fn nextval_uses_its_sequence() {
+    let (_, main) = database().await;
+    run_script(&mut main.session(), "CREATE DATABASE shop DIALECT POSTGRESQL").await;
+    let shop = main.databases().open("shop").await.expect("it exists");
+    let (mut changer, mut session) = (shop.session(), shop.session());
+    run_script(&mut changer, "CREATE TABLE t (id bigint PRIMARY KEY); CREATE SEQUENCE s").await;
+    run_script(&mut session, "BEGIN; INSERT INTO t VALUES (nextval('s'))").await;
+    run_script(&mut changer, "DROP SEQUENCE s").await;
+    let answer = result_text(&mut session, "COMMIT").await;
+    assert!(answer.starts_with("Aborted"), "{answer}");
 }
 
 #[tokio::test]

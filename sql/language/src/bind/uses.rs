@@ -94,6 +94,11 @@ impl Binder<'_> {
         self.recorder.as_deref_mut().filter(|_| self.expanded.len() == 1)
     }
 
+    /// Notes an object that the statement finds only when it runs. A view does not depend on it.
+    pub(crate) fn note_late(&mut self, id: u32) {
+        self.uses.insert(id);
+    }
+
     /// Notes that the statement relies on a table or an object.
     pub(crate) fn note_id(&mut self, id: u32) {
         self.uses.insert(id);

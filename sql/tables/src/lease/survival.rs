@@ -76,8 +76,12 @@ impl Attempt<'_> {
     }
 
     /// A change that was undone has still told its client whether the rules of tied tables allow it.
+    /// It may have reached the tables that are interleaved in its own.
     fn has_written(&self, table: &Table) -> bool {
-        self.txn.has_written_in(&table.range()) || self.txn.has_undone() && self.has_read(table)
+        let parent = |table: &&Table| Some(&**self.earlier.by_id(table.interleave()?.parent)?);
+        let mut family = std::iter::successors(Some(table), parent);
+        self.txn.has_written_in(&table.range())
+            || self.txn.has_undone() && family.any(|table| self.has_read(table))
     }
 
     fn has_read(&self, table: &Table) -> bool {

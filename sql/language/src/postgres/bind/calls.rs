@@ -388,6 +388,12 @@ impl Binder<'_> {
                             (sequence_of(whole), operands.first_mut())
                         {
                             *first = Expr::literal(quote_path(&written), Type::String).into();
+                            let catalog = self.environment.catalog;
+                            if let Ok(found) =
+                                postgres::sequence(catalog, &written, self.search_path())
+                            {
+                                self.note_late(found.object.id);
+                            }
                         }
                         self.plain_function(name, operands)
                     }
