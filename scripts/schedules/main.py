@@ -13,7 +13,12 @@ import servers
 import specs
 from draw import Schedule
 from play import Run, Stage, Stuck
-from tolerances import TOLERANCES, Difference, has_read_newer_rows, whole_statement_runs_again
+from tolerances import (
+    TOLERANCES,
+    Difference,
+    has_read_newer_rows,
+    whole_statement_runs_again,
+)
 
 AGREES, DIFFERS = "agree", "differ"
 SHRUNK_MAX = 3
