@@ -160,6 +160,10 @@ fn a_field_that_would_be_dropped_is_refused() {
         let answer = call(&server, method, &path, &body).to_string();
         assert!(answer.contains(message), "{path}: {answer}");
     }
+    let begin = json!({"begin": {"readWrite": {}}});
+    let change = json!({"sql": "DELETE t WHERE TRUE", "queryMode": "plan", "transaction": begin});
+    let answer = execute(&server, &change).to_string();
+    assert!(answer.contains("queryMode has no value plan"), "{answer}");
     let begin = json!({"options": {"readWrite": {"readLockMode": 9}}});
     let answer = in_session(&server, "beginTransaction", &begin).to_string();
     assert!(answer.contains("lock mode does not exist"), "{answer}");

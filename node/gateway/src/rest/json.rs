@@ -34,6 +34,7 @@ pub(crate) fn request<M: Message + Default>(
 ) -> Result<M, Status> {
     let description = MESSAGES.get_message_by_name(kind).ok_or_else(|| unknown(kind))?;
     read_enums(&description, &mut params);
+    check_enums(&description, &params)?;
     let mut request = match field {
         None => parse_body(description.clone(), body)?,
         Some(name) => {
@@ -67,14 +68,44 @@ fn read_enums(description: &MessageDescriptor, params: &mut serde_json::Value) {
     }
 }
 
+/// Refuses an unknown name in an enum field. The library would read it as the default, so that
+/// `"queryMode": "plan"` would run a change.
+fn check_enums(description: &MessageDescriptor, json: &serde_json::Value) -> Result<(), Status> {
+    // These types have JSON forms of their own, in which the members are the user's data.
+    if description.package_name() == "google.protobuf" {
+        return Ok(());
+    }
+    for (name, value) in json.as_object().into_iter().flatten() {
+        let field = description.get_field_by_json_name(name);
+        let Some(field) = field.or_else(|| description.get_field_by_name(name)) else { continue };
+        let (kind, values) = match (field.kind(), value) {
+            (Kind::Message(entry), serde_json::Value::Object(map)) if field.is_map() => {
+                (entry.map_entry_value_field().kind(), Vec::from_iter(map.values()))
+            }
+            (kind, serde_json::Value::Array(list)) => (kind, Vec::from_iter(list)),
+            (kind, value) => (kind, vec![value]),
+        };
+        for value in values {
+            match (&kind, value.as_str()) {
+                (Kind::Message(inner), _) => check_enums(inner, value)?,
+                (Kind::Enum(known), Some(text)) if known.get_value_by_name(text).is_none() => {
+                    return Err(failure::invalid(format!("Field {name} has no value {text}")));
+                }
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}
+
 fn parse_body(description: MessageDescriptor, json: &[u8]) -> Result<DynamicMessage, Status> {
     if json.iter().all(u8::is_ascii_whitespace) {
         return Ok(DynamicMessage::new(description));
     }
-    let mut text = serde_json::Deserializer::from_slice(json);
-    let message = parse(description, &mut text)?;
-    let rest = |error| failure::invalid(format!("The body is not one JSON object: {error}"));
-    text.end().map(|()| message).map_err(rest)
+    let message = parse(description.clone(), &mut serde_json::Deserializer::from_slice(json))?;
+    let whole = serde_json::from_slice(json)
+        .map_err(|error| failure::invalid(format!("The body is not one JSON object: {error}")))?;
+    check_enums(&description, &whole).map(|()| message)
 }
 
 fn parse<'d>(
